@@ -14,7 +14,7 @@ import { durationMs, withServers } from './trial.ts';
 /** The last flag is set ten seconds after the start. */
 const SETTLE_MS = 11_000;
 
-const { flag, delay, rounds, seconds, writes, bytes, clients, memory } = readOptions(
+const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory } = readOptions(
   'npx tsx compat/bench/runtime-flags.ts',
   {
     flag: { default: 'heap-growing', doc: 'a part of the name of the flags to drop' },
@@ -22,6 +22,7 @@ const { flag, delay, rounds, seconds, writes, bytes, clients, memory } = readOpt
     rounds: { default: 5, doc: 'pairs of rounds' },
     seconds: { default: 4, doc: 'duration of the locks in a round' },
     writes: { default: 15_000, doc: 'SETs in a round' },
+    keys: { default: 100_000, doc: 'keys among which they choose' },
     bytes: { default: 1_000, doc: 'size of their values' },
     clients: { default: 200, doc: 'clients that send them' },
     memory: { default: '', doc: 'the setting node-memory' },
@@ -45,7 +46,7 @@ async function measure(cluster: KahunaCluster): Promise<Record<string, number>> 
   const loop = await OpenLoop.connect(endpoint);
   const load = { lock: 'KAHUNA.LOCK', rate: 500, writes: 1_000, seconds } as const;
   const { tookMs } = await loop.run(load).finally(() => loop.close());
-  const words = ['-p', endpoint.port, '-c', clients, '-n', writes, '-r', 10_000_000, '-d', bytes, '-t', 'set', '--csv'];
+  const words = ['-p', endpoint.port, '-c', clients, '-n', writes, '-r', keys, '-d', bytes, '-t', 'set', '--csv'];
   return {
     'lock p50, ms': percentile(tookMs, 0.5),
     'lock p99, ms': percentile(tookMs, 0.99),

@@ -7,7 +7,6 @@
  * compat/bench/latency/new-leader.ts).
  */
 import { createHash } from 'node:crypto';
-import { setFlagsFromString } from 'node:v8';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import { encodeRequest } from '../command-client.ts';
@@ -25,8 +24,6 @@ const READY_MS_MAX = 1_000;
 
 /** Resolves with the replies of each client in each cycle. A failure is only logged. */
 export function warmUp(options: TemporaryNodeOptions, isAlone: boolean, log: Logger): Promise<readonly string[]> {
-  // V8 would discard the code again while the node only follows.
-  setFlagsFromString('--no-flush-bytecode');
   return runCycles(options, isAlone ? CYCLES.alone : CYCLES.inCluster).catch((error: unknown) => {
     log.warn('the warm-up has failed, so the first requests will be slow', { error });
     return [];
