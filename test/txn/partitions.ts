@@ -408,6 +408,7 @@ function lineOf(name: string, payload: Buffer): string {
     case 'AWAIT':
       return [short, ...decode(AWAIT_REQUEST, payload).keys.map(bare)].join(' ');
     case 'FIND':
+    case 'RETRY':
     case 'GET':
       return [short, ...decode(KEY_NAMES, payload).map(bare)].join(' ');
     case 'CHECK':
