@@ -40,7 +40,7 @@ export const VERSIONS: KnownVersions = [
     number: 6,
     dataFormat: 9,
     backupFormat: 2,
-    layouts: '68c1cf05538079fa',
+    layouts: '53922333c8668971',
     features: COMMAND_FEATURES,
   },
 ];

@@ -53,6 +53,15 @@ describe('a round of the order of revisions', () => {
     assert.equal(await outcomeOfRound(first), 'nothing');
   });
 
+  it('ends at a node that has missed the last changes of the voters', async () => {
+    const [first, ...others] = await createNodes();
+    for (const node of others) node.confState = { ...BLANK_CONF, voters: [3, 4, 5] };
+    assert.equal(await outcomeOfRound(first), 'nothing');
+    first.order.tick();
+    await settle();
+    assert.equal(first.order.learnedRound, 1);
+  });
+
   it('needs both majorities of a joint configuration', async () => {
     const nodes = await createNodes();
     for (const node of nodes) node.confState = { ...BLANK_CONF, voters: [3, 4, 5], votersOutgoing: [1, 2, 3] };

@@ -439,7 +439,7 @@ function sentinelExamples(): void {
   exampleOf('sentinelMaster', { epoch: 1_800_000_000_000, node: 2 });
   exampleOf('finalizeConsent', 'if new');
   exampleOf('orderRound', { round: 3, highest: 7 });
-  exampleOf('orderAnswer', { round: 3, highest: 9, voters: '1,2,3/', hasRecovered: true });
+  exampleOf('orderAnswer', { round: 3, highest: 9, conf: { voters: [1, 2], votersOutgoing: [3] }, hasRecovered: true });
   exampleOf('started', 1_800_000_000_000);
   exampleOf('longSteps', 30_000);
   exampleOf('storeRate', { bytesPerSecond: 1_000_000, state: 'behind' });

@@ -6,7 +6,8 @@
  * its timestamp only after a round (partition/leader/flow/ordered-writes.ts). The two majorities intersect.
  *
  * Invariants:
- * - An answer counts only if its sender has the same voters as this node, and has not lost its Raft log.
+ * - A round needs a majority of some voters, in which every node has these voters and has not lost its Raft log. They
+ *   need not be the voters that the asking node has: a node that leaves may never learn the last change.
  * - A write relies only on nodes that have *recovered*: they have asked the leaders of all partitions for their
  *   timestamps, since they started and since the members last changed. So the number needs no disk.
  *
@@ -33,12 +34,15 @@ const ROUND = defineMessage({
   schema: s.struct({ round: s.u64, highest: s.timestamp }),
 });
 
+const VOTERS = s.struct({ voters: s.list(s.nodeId), votersOutgoing: s.list(s.nodeId) });
+type Voters = s.Infer<typeof VOTERS>;
+
 const ANSWER = defineMessage({
   name: 'orderAnswer',
   kind: 174,
   since: 6,
   mayBeLost: true,
-  schema: s.struct({ round: s.u64, highest: s.timestamp, voters: s.latin1, hasRecovered: s.bool }),
+  schema: s.struct({ round: s.u64, highest: s.timestamp, conf: VOTERS, hasRecovered: s.bool }),
 });
 type Answer = s.Infer<typeof ANSWER.schema>;
 
@@ -55,11 +59,7 @@ export interface ClusterOrderHost {
 /** What this node knows under one membership. */
 interface Membership {
   readonly conf: ConfState;
-  readonly voters: string;
   readonly nodes: ReadonlySet<NodeId>;
-  /** The last round that each node has answered, and the last one that it has answered after its recovery. */
-  readonly published: Map<NodeId, number>;
-  readonly learned: Map<NodeId, number>;
   hasRecovered: boolean;
 }
 
@@ -71,6 +71,8 @@ export class ClusterOrder implements RevisionOrder {
   readonly #recovery = new SingleBackgroundTask();
   /** The last round of each node, this one included. They are answered again after a recovery. */
   readonly #asked = new Map<NodeId, number>();
+  /** The last answer of each node. */
+  readonly #answers = new Map<NodeId, Answer>();
   #membership = membershipOf(BLANK_CONF);
   #listeners = new Set<() => void>();
   #begunRound = 0;
@@ -147,23 +149,24 @@ export class ClusterOrder implements RevisionOrder {
 
   /** Begins the round that `nextRound` has named, if there is one. It does not wait for earlier rounds. */
   beginRound(): void {
-    if (this.#wantedRound > this.#begunRound) this.#send(++this.#begunRound);
+    if (this.#wantedRound > this.#begunRound) this.#send(++this.#begunRound, this.#currentMembership().nodes);
   }
 
-  /** Repeats what was lost or refused. Called before each Raft tick. */
+  /** Repeats what was lost or refused, to all nodes in case the voters have changed. Called before each Raft tick. */
   tick(): void {
     if (this.isActive) {
       this.#recover();
-      if (this.learnedRound < this.#begunRound) this.#send(this.#begunRound);
+      const nodes = this.#host.topology.nodes.map(({ id }) => id);
+      if (this.learnedRound < this.#begunRound) this.#send(this.#begunRound, nodes);
     } else this.#membership.hasRecovered = false;
     this.#notify();
   }
 
-  #send(round: number): void {
+  #send(round: number, nodes: Iterable<NodeId>): void {
     const { messenger, topology } = this.#host;
     const { id } = topology.self;
     const message = { round, highest: this.highest };
-    for (const node of this.#currentMembership().nodes) if (node !== id) messenger.send(node, ROUND, message);
+    for (const node of nodes) if (node !== id) messenger.send(node, ROUND, message);
     this.#answer(id, round);
   }
 
@@ -171,19 +174,23 @@ export class ClusterOrder implements RevisionOrder {
     const { messenger, topology, metadata } = this.#host;
     this.#asked.set(to, round);
     if (metadata()?.isAmnesiac !== false) return;
-    const { voters, hasRecovered } = this.#currentMembership();
-    const answer = { round, highest: this.highest, voters, hasRecovered };
+    const { conf, hasRecovered } = this.#currentMembership();
+    const answer = { round, highest: this.highest, conf, hasRecovered };
     if (to === topology.self.id) this.#answered(to, answer);
     else messenger.send(to, ANSWER, answer);
     this.#recover();
   }
 
   #answered(from: NodeId, answer: Answer): void {
-    const { conf, voters, published, learned } = this.#currentMembership();
+    const { conf } = answer;
     this.observe(answer.highest);
-    if (answer.voters !== voters || conf.voters.length === 0) return;
-    published.set(from, answer.round);
-    if (answer.hasRecovered) learned.set(from, answer.round);
+    if (conf.voters.length === 0) return;
+    this.#answers.set(from, answer);
+    const published = (node: NodeId): number => {
+      const last = this.#answers.get(node);
+      return last !== undefined && haveSameVoters(last.conf, conf) ? last.round : 0;
+    };
+    const learned = (node: NodeId): number => (this.#answers.get(node)?.hasRecovered === true ? published(node) : 0);
     const before = this.publishedRound + this.learnedRound;
     this.publishedRound = Math.max(this.publishedRound, roundOfMajority(conf, published));
     this.learnedRound = Math.max(this.learnedRound, roundOfMajority(conf, learned));
@@ -216,19 +223,16 @@ export class ClusterOrder implements RevisionOrder {
 }
 
 function membershipOf(conf: ConfState): Membership {
-  const { voters, votersOutgoing } = conf;
-  return {
-    conf,
-    voters: `${voters.join()}/${votersOutgoing.join()}`,
-    nodes: new Set([...voters, ...votersOutgoing]),
-    published: new Map(),
-    learned: new Map(),
-    hasRecovered: false,
-  };
+  return { conf, nodes: new Set([...conf.voters, ...conf.votersOutgoing]), hasRecovered: false };
 }
 
-function roundOfMajority({ voters, votersOutgoing }: ConfState, rounds: ReadonlyMap<NodeId, number>): number {
-  const roundOf = (node: NodeId): number => rounds.get(node) ?? 0;
+function haveSameVoters(a: Voters, b: Voters): boolean {
+  const isSame = (some: readonly NodeId[], others: readonly NodeId[]): boolean =>
+    some.length === others.length && some.every((node) => others.includes(node));
+  return isSame(a.voters, b.voters) && isSame(a.votersOutgoing, b.votersOutgoing);
+}
+
+function roundOfMajority({ voters, votersOutgoing }: Voters, roundOf: (node: NodeId) => number): number {
   return Math.min(
     majorityIndex(voters.map(roundOf), voters.length),
     majorityIndex(votersOutgoing.map(roundOf), votersOutgoing.length),
