@@ -202,7 +202,7 @@ export class Backlog {
     this.#keptUpTo(this.#keptIndex);
     for (let neededMs = platform.clock.monotonicMs(); this.#isWanted(); await sleep(platform, KEEP_LOOK_MS)) {
       const follower = this.#follower();
-      if (follower?.hasMemory === true) await this.send();
+      if (follower !== undefined && !this.#needsSnapshot(follower)) await this.send();
       // The backlog goes on if the follower has left again, or if the term has changed.
       if (follower !== undefined && follower === this.#follower()) return;
       const nowMs = platform.clock.monotonicMs();
@@ -224,29 +224,26 @@ export class Backlog {
   }
 
   async #send(): Promise<void> {
-    const { platform, replica, transport, stage, log } = this.#host;
-    const { clock } = platform;
+    const { platform, replica, stage, log } = this.#host;
     // The follower holds recent entries in memory. This rate is more than a leader accepts from its clients, and bounds
     // that memory.
     const tokens = new TokenBucket(
-      clock,
+      platform.clock,
       () => ((replica.window.keepBytes + 2 * LOG_BYTES_MAX) * 1_000) / replica.window.requestWindowMs,
     );
     if (this.#files.length > 0) log.info(`sends ${this.#name()}`, { group: replica.group, to: this.#to });
     let match = 0;
     let sentIndex = 0;
-    let progressMs = clock.monotonicMs();
-    let sentMs = progressMs;
+    // Only the time in which the follower could have answered counts, since its last progress and since the last send.
+    let stalledMs = 0;
+    let unansweredMs = 0;
     for (let follower = this.#follower(); follower !== undefined; follower = this.#follower()) {
       // It has lost its disk.
       if (follower.match < match) return;
       if (!this.#followsSnapshot && this.#needsSnapshot(follower)) return;
-      const nowMs = clock.monotonicMs();
-      const isHeldUp =
-        (follower.isFull && follower.isRecentlyActive) || transport.isBusy(this.#to, entryStream(replica.group));
-      if (follower.match > match || isHeldUp) progressMs = nowMs;
-      if (nowMs - progressMs > GRACE_MS) return;
-      if (nowMs - Math.max(progressMs, sentMs) > AGAIN_MS) sentIndex = 0;
+      if (follower.match > match) stalledMs = 0;
+      if (stalledMs > GRACE_MS) return;
+      if (Math.min(stalledMs, unansweredMs) > AGAIN_MS) sentIndex = 0;
       ({ match } = follower);
       sentIndex = Math.max(sentIndex, match);
       const [first] = this.#files;
@@ -258,18 +255,26 @@ export class Backlog {
       } else if (next !== undefined && follower.state === 'snapshot' && !follower.isFull) {
         await sleep(platform, tokens.spend(next.bytes));
         await this.#untilAdmitted(next.bytes);
-        // Time spent waiting here does not count towards the timeout.
-        progressMs += clock.monotonicMs() - nowMs;
         this.#sendAfter(match, decodeMessage(await stage.readFile(next.name)));
         sentIndex = next.last;
-        sentMs = clock.monotonicMs();
-      } else await sleep(this.#host.platform, SEND_LOOK_MS);
+        unansweredMs = 0;
+      } else {
+        await sleep(platform, SEND_LOOK_MS);
+        if (this.#isHeldUp(follower)) continue;
+        stalledMs += SEND_LOOK_MS;
+        unansweredMs += SEND_LOOK_MS;
+      }
     }
   }
 
-  /** It lacks entries before the files, or has a full disk, which only a snapshot frees (disk-relief.ts). */
-  #needsSnapshot({ next }: FollowerProgress): boolean {
-    return next <= this.#startIndex || !this.#host.disks.hasSpace(this.#to);
+  #isHeldUp({ isFull, isRecentlyActive }: FollowerProgress): boolean {
+    const { transport, replica } = this.#host;
+    return (isFull && isRecentlyActive) || transport.isBusy(this.#to, entryStream(replica.group));
+  }
+
+  /** It is new, lacks entries before the files, or has a full disk, which only a snapshot frees (disk-relief.ts). */
+  #needsSnapshot({ hasMemory, next }: FollowerProgress): boolean {
+    return !hasMemory || next <= this.#startIndex || !this.#host.disks.hasSpace(this.#to);
   }
 
   async #untilAdmitted(bytes: number): Promise<void> {

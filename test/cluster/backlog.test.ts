@@ -1,0 +1,61 @@
+/** When a leader stops sending kept entries. test/node/absent-follower.slow.test.ts tests whole clusters. */
+import assert from 'node:assert/strict';
+import { Backlog } from '../../src/cluster/snapshots/backlog.ts';
+import { Progress } from '../../src/raft/progress.ts';
+import { ENTRY_TYPES } from '../../src/raft/types.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
+
+const ignore = () => undefined;
+
+/** The leader has kept its first entry for a follower, which has returned and acknowledges nothing. */
+async function startSending() {
+  const time = new VirtualTime();
+  const follower = new Progress(2, 1, { inflightBytesMax: 1_000 });
+  follower.becomeSnapshot(1);
+  const files = new Map();
+  const sending = { time, follower, sentMs: -Infinity, isOver: false };
+  const core = {
+    term: 1,
+    confState: { voters: [1], learners: [2] },
+    followers: () => [follower],
+    termAt: (index) => index,
+    entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(100) }),
+  };
+  const window = { isLong: true, keepBytes: 200, configuredBytes: 200, requestWindowMs: 1, keptInBacklog: new Map() };
+  const host = {
+    platform: { clock: time, timers: time },
+    log: { info: ignore },
+    transport: {
+      begin: () => ({ u32: ignore, bytes: ignore }),
+      end: () => (sending.sentMs = time.monotonicMs()),
+      flush: ignore,
+      isBusy: () => time.monotonicMs() < sending.sentMs + 50,
+    },
+    stage: { addFile: files.set.bind(files), readFile: files.get.bind(files) },
+    replica: { node: 1, group: 1, appliedIndex: 1, core, window, data: { sizeOf: () => 0 } },
+    isRemoved: () => false,
+    flow: { admitsBacklog: () => true },
+    disks: { hasSpace: () => true },
+    peers: { isUp: () => files.size > 0, lagOf: ignore },
+  };
+  void new Backlog(host, { to: 2, index: 0, term: null }).sendOnReturn().then(() => (sending.isOver = true));
+  await time.until(() => sending.sentMs > 0);
+  return sending;
+}
+
+describe('a backlog gives way to a snapshot', () => {
+  it('as soon as the follower proves to be new', async () => {
+    const sending = await startSending();
+    sending.follower.forget(77, 2);
+    await sending.time.pass(100);
+    assert.ok(sending.isOver);
+  });
+
+  it('if the follower takes nothing, although each repetition fills the connection', async () => {
+    const sending = await startSending();
+    await sending.time.pass(9_000);
+    assert.ok(!sending.isOver);
+    await sending.time.pass(3_000);
+    assert.ok(sending.isOver);
+  });
+});
