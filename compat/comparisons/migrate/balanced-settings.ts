@@ -23,6 +23,7 @@ const FLAGS = ['--max-data-size', '30mb', '--maxmemory-policy', 'allkeys-lru', '
 /** The new values for which the default plus one does not do. */
 const CHOSEN: Partial<Record<SettingName, string>> = {
   'acl-pubsub-default': 'allchannels',
+  'leader-zones': 'east,west',
   'lock-keys': 'locks:* mutex:*',
   'max-data-size': '100mb',
   'maxmemory-policy': 'volatile-lfu',
