@@ -9,7 +9,7 @@ import { BACKUP_PAGE, BACKUP_REQUEST } from '../../src/partition/records/backup/
 import { type Content, decodeContent, encodeContent, writeEntry } from '../../src/partition/records/backup/entries.ts';
 import { afterSwap, DATABASES, UNSWAPPED } from '../../src/partition/records/databases.ts';
 import { SPLIT } from '../../src/partition/records/entry-format.ts';
-import { RENEW_REQUEST } from '../../src/partition/records/transaction-messages.ts';
+import { RENEW_REQUEST, RENEWAL_NOTICE } from '../../src/partition/records/transaction-messages.ts';
 
 const u64 = (byte: string): string => `${byte}00000000000000`;
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
@@ -72,6 +72,12 @@ describe('layouts that never change', () => {
 
   it('of the renewal of locks', () => {
     const id = { node: 1, epoch: 2, counter: 3 };
+    const keys = [{ namespace: 4, key: 'k', request: 5, ageMs: 6 }];
+    assertLayout(
+      RENEWAL_NOTICE,
+      { id, keys },
+      '01000000020000000000000003000000000000000104016b05000000000000000600000000000000',
+    );
     assertLayout(RENEW_REQUEST, { id, leaseMs: 4 }, '01000000020000000000000003000000000000000400000000000000');
   });
 

@@ -49,23 +49,15 @@ describe('the clock of a lock', () => {
   it('does not go back when a transaction has stopped that of the same name in another namespace', () => {
     const clocks = new LeaseClocks(() => 0);
     clocks.advance(500);
-    clocks.awaitAttempt({ namespace: 0, key: 'lock' }, 100, 500);
+    clocks.noticed.replace(
+      { node: 1, epoch: 1, counter: 1 },
+      [{ namespace: 0, key: 'lock', request: 1, heldMs: 100 }],
+      500,
+    );
     assert.deepEqual(
       [0, 1].map((namespace) => clocks.readKey({ namespace, key: 'lock' }, 500)),
       [100, 500],
     );
-  });
-
-  it('stays stopped for as long as the announced retry of a transaction waits', () => {
-    const [clocks, name] = [new LeaseClocks(() => 0), { namespace: 0, key: 'lock' }];
-    const [job, laterMs] = [{ call: null, transaction: { calls: [] } }, 2 * REPEAT_WITHIN_MS];
-    clocks.awaitAttempt(name, 100, 500);
-    clocks.stop(job, 600, true);
-    clocks.advance(laterMs);
-    assert.equal(clocks.readKey(name, laterMs), 100);
-    clocks.end(job);
-    clocks.advance(laterMs);
-    assert.equal(clocks.readKey(name, laterMs), laterMs);
   });
 
   it('stays at a refused renewal for as long as its repetition waits', () => {

@@ -10,13 +10,15 @@ import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/leases/refused-re
 import { lockSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PendingAnswers } from '../../src/partition/leader/pending-answers.ts';
 import { globalLockKey } from '../../src/partition/records/open-transactions.ts';
-import { KEY_NAMES, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
+import { RENEWAL_NOTICE, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { LOCK_NAMESPACE, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { LEFT, RIGHT, Scene, THREE } from '../node/scene.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { all, getter, method } from '../simulation/planted/patch.ts';
 import { specOf } from './leader.ts';
 import { A, B, shown, WAITING, World } from './transaction-world.ts';
+import { NOTICE_INTERVAL_MS } from '../../src/txn/batch/renewal-notices.ts';
+import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { BATCH_BYTES_MAX } from '../../src/txn/batch/limits.ts';
 
 const words = (line: string): string[] => line.split(' ');
@@ -302,16 +304,51 @@ describe('a renewal that waits at the leader', () => {
     assert.deepEqual([await send(setNx('rival'))(), await renewal()], ['null', '1']);
   });
 
-  it('keeps the lock for a retry whose announcement has waited behind a script', async () => {
-    await send(setNx('me'))();
-    await world.lock(A, ['l'], { leaseMs: 60_000 })();
-    const end = runScript();
-    pass(900);
-    world.send('%TXRETRY', encode(KEY_NAMES, [{ namespace: 0, key: 'l' }]));
-    pass(3_000);
-    end();
-    await world.release(A);
-    assert.equal(await send(LOCKS.PEXPIRE.renew)(), '1');
+  describe('that its coordinator reports', () => {
+    const notify = (counter: number, ...requests: readonly (readonly [request: number, ageMs: number])[]) => {
+      const keys = requests.map(([request, ageMs]) => ({ namespace: 0, key: 'l', request, ageMs }));
+      world.send('%TXNOTICE', encode(RENEWAL_NOTICE, { id: { ...A, counter }, keys }));
+    };
+    const isHeld = async () => (await send(words('EXISTS l'))()) === '1';
+    beforeEach(() => send(setNx('me'))());
+
+    for (const isFirst of [true, false]) {
+      it(`keeps the lock if ${isFirst ? 'the first' : 'a later'} notice waits behind a script`, async () => {
+        if (!isFirst) notify(1, [1, 0]);
+        const end = runScript();
+        pass(isFirst ? 900 : 1_500);
+        notify(2, [1, 0]);
+        pass(3_000);
+        end();
+        assert.ok(await isHeld());
+      });
+    }
+
+    it('ignores a notice that was overtaken, and ends when the coordinator is silent', async () => {
+      notify(2, [1, 0]);
+      notify(1);
+      pass(REPEAT_WITHIN_MS - 100);
+      assert.ok(await isHeld());
+      pass(200);
+      assert.ok(!(await isHeld()));
+    });
+
+    it('does not pass its time on to a later request', async () => {
+      notify(1, [1, 0]);
+      pass(1_500);
+      notify(2, [1, 1_500], [2, 100]);
+      assert.ok(await isHeld());
+      notify(3, [2, 100]);
+      assert.ok(!(await isHeld()));
+    });
+
+    it('does not revive a lease that has ended', async () => {
+      await send(acquire('me'))();
+      pass(1_500);
+      const keys = [{ namespace: LOCK_NAMESPACE, key: 'l', request: 1, ageMs: 1_000 }];
+      world.send('%TXNOTICE', encode(RENEWAL_NOTICE, { id: A, keys }));
+      assert.equal(await send(words('KAHUNA.LOCK EXTEND l me PX 1000'))(), 'null');
+    });
   });
 
   it('lets a waiter have the lock once the request has proved to be no renewal', async () => {
@@ -368,6 +405,20 @@ describe('a renewal in a cluster', () => {
     assert.equal(await behind(`DEL ${left}`, 3_000, [`EVAL ${script} 2 ${left} ${right}`]), '1,1');
   });
 
+  for (const [which, lock, other] of [
+    ['an earlier', right, left],
+    ['a later', left, right],
+  ]) {
+    it(`keeps its lock while it waits for a key in ${which} partition`, async () => {
+      await scene.ask(`SET ${other} 1`);
+      await scene.ask(`SET ${lock} me NX PX 1000`);
+      assert.equal(
+        await behind(`DEL ${other}`, 4_000, ['MULTI', `PEXPIRE ${lock} 9000`, `INCR ${other}`, 'EXEC']),
+        '1,2',
+      );
+    });
+  }
+
   describe('in a batch', () => {
     const script = "return{redis.call('PEXPIRE',KEYS[1],60000),redis.call('INCR',KEYS[2])}";
     const renewal = `EVAL ${script} 2 ${left} ${right}`;
@@ -405,7 +456,7 @@ describe('a renewal in a cluster', () => {
 
     it('lets the lease end if the request proves to be no renewal', async () => {
       await inBatch(left, 1_500, [other, `EVAL return(1) 2 ${left} ${right}`]);
-      await scene.cluster.time.pass(REPEAT_WITHIN_MS);
+      await scene.cluster.time.pass(2 * NOTICE_INTERVAL_MS);
       assert.equal(await scene.ask(`EXISTS ${left}`), 0);
     });
   });

@@ -28,6 +28,7 @@ import {
   INTENT,
   type Intent,
   KEY_NAMES,
+  RENEWAL_NOTICE,
   LOCK_REQUEST,
   RESOLVE_REQUEST,
   STAGE_REQUEST,
@@ -407,8 +408,9 @@ function lineOf(name: string, payload: Buffer): string {
     }
     case 'AWAIT':
       return [short, ...decode(AWAIT_REQUEST, payload).keys.map(bare)].join(' ');
+    case 'NOTICE':
+      return [short, ...decode(RENEWAL_NOTICE, payload).keys.map(bare)].join(' ');
     case 'FIND':
-    case 'RETRY':
     case 'GET':
       return [short, ...decode(KEY_NAMES, payload).map(bare)].join(' ');
     case 'CHECK':

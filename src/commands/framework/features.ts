@@ -24,8 +24,8 @@ export const COMMAND_FEATURES = [
   'assumedRecords',
   /** All nodes follow `leader-zones`, so none hands a leadership back. */
   'leaderZones',
-  /** The leases that a cross-partition request may renew wait for its next attempt. */
-  'retryNotices',
+  /** The leases that a cross-partition request may renew wait for it, wherever it is held up. */
+  'renewalNotices',
 ] as const;
 
 export type CommandFeature = (typeof COMMAND_FEATURES)[number];

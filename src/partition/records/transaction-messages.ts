@@ -60,6 +60,12 @@ export const CHECK_REQUEST = s.struct({ term: s.term, checks: KEY_CHECKS });
 
 export const RENEW_REQUEST = s.struct({ id: TRANSACTION_ID, leaseMs: s.u64 });
 
+/** `request` numbers the requests of the coordinator. */
+const NOTICED_KEY = s.struct({ namespace: NAMESPACE, key: s.latin1, request: s.u64, ageMs: s.u64 });
+export type NoticedKey = s.Infer<typeof NOTICED_KEY>;
+/** `id` names the coordinator, and orders its notices. */
+export const RENEWAL_NOTICE = s.struct({ id: TRANSACTION_ID, keys: s.list(NOTICED_KEY) });
+
 /** Null: any change ends the wait. */
 const AWAITED_TYPE = s.enumeration([null, ...COLLECTION_TYPES]);
 

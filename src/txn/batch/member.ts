@@ -124,7 +124,7 @@ export class Member {
     }
   }
 
-  /** True if it may renew or fence a lease. The lock requests of its attempt keep that lease alive while it waits. */
+  /** True if it may renew or fence a lease. */
   get mayNeedLease(): boolean {
     return callsOf(this.request).some(
       (call) => call.command.isFence || (!call.command.isReadonly && !call.command.mayBlock && tellsTime(call)),

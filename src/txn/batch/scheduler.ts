@@ -21,6 +21,7 @@ import { forward, mayForward } from './forwarding.ts';
 import { IndependentRequests } from './independent-requests.ts';
 import type { Member, Outcome } from './member.ts';
 import { BatchQueue } from './queue.ts';
+import { RenewalNotices } from './renewal-notices.ts';
 import { TransactionBatch } from './transaction-batch.ts';
 
 export class BatchScheduler {
@@ -29,18 +30,21 @@ export class BatchScheduler {
   readonly #queues = new KeyMap<BatchQueue>();
   readonly #contended: ContendedKeys;
   readonly #independent: IndependentRequests;
+  readonly #notices: RenewalNotices;
 
   constructor(tools: TransactionTools) {
     this.timers = tools.host.timers;
     this.#tools = tools;
     this.#contended = new ContendedKeys(tools.host);
     this.#independent = new IndependentRequests(tools.host);
+    this.#notices = new RenewalNotices(tools);
   }
 
   /** Makes attempts until the request has a result. A forwarded request may instead have to return to its node. */
   async run(member: Member): Promise<Outcome> {
     const count = Number(member.mayJoin && member.origin === null);
     this.#independent.count += count;
+    this.#notices.begin(member);
     try {
       return await new Promise((resolve, reject) => {
         member.caller = { resolve, reject };
@@ -48,6 +52,7 @@ export class BatchScheduler {
       });
     } finally {
       this.#independent.count -= count;
+      this.#notices.end(member);
     }
   }
 

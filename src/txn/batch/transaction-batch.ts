@@ -130,8 +130,7 @@ export class TransactionBatch {
     // Locking takes one round trip, and preparing two.
     const prepareMs = INDEPENDENT_PREPARE_MS + Math.ceil(3 * host.distances.baseLatencyMs);
     this.#timer = host.timers.after(this.#isIndependent ? Math.min(ms, prepareMs) : ms - waitedMs, () => {
-      if (this.#phase === 'locking')
-        this.#members = this.#members.filter((member) => member.mayNeedLease || !member.returnIfDue());
+      if (this.#phase === 'locking') this.#members = this.#members.filter((member) => !member.returnIfDue());
       const awaited = [...this.#attempt.participants.values()].flatMap(({ requested }) => requested);
       const isCommon = this.#members.every(({ keys }) => awaited.every((name) => keys.has(name)));
       // An attempt that has moved on to another partition is slow, but not held up.
@@ -139,7 +138,7 @@ export class TransactionBatch {
       const hasMoved = lastWaitMs < ms;
       const mayGoOn = !this.#isIndependent && this.#members.length > 0 && (isCommon || hasMoved);
       if (mayGoOn) this.#watch(resolve, hasMoved ? lastWaitMs : 0);
-      else if (twoPhase.abandon(this.#attempt, leaseKeysOf(this.#members))) resolve(this.#failAll(() => 'alone'));
+      else if (twoPhase.abandon(this.#attempt)) resolve(this.#failAll(() => 'alone'));
     });
   }
 
@@ -159,8 +158,6 @@ export class TransactionBatch {
       const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;
       const evaluated = await evaluateBatch({ host, attempt, access: this.#access, memberWrites }, outcomes);
-      const done = new Set(evaluated.map(({ member }) => member));
-      twoPhase.announceRetry(attempt, leaseKeysOf(this.#members.filter((member) => !done.has(member))));
       const uncertain = await this.#commit(evaluated, memberWrites);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));
@@ -217,11 +214,6 @@ export class TransactionBatch {
     this.hasFailed = true;
     return new Map(this.#members.map((member) => [member, outcomeOf(member)]));
   }
-}
-
-/** The keys whose leases the members may renew or fence. */
-function leaseKeysOf(members: readonly Member[]): readonly KeyName[] {
-  return new KeySet(members.flatMap((member) => (member.mayNeedLease ? member.keys.names : []))).names;
 }
 
 /** A combined pipeline counts as the requests that its client has sent. */

@@ -13,7 +13,6 @@ import {
   readSpec,
   releaseSpec,
   renewSpec,
-  retrySpec,
 } from '../../partition/evaluate/steps/participant-reads.ts';
 import { CHECK_REQUEST, KEY_NAMES, type LockMode } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
@@ -223,14 +222,6 @@ export class TwoPhaseClient {
     }
   }
 
-  /** Tells the leaders that another attempt will lock these keys. Call it before they are released. */
-  announceRetry({ sinceMs }: Attempt, names: readonly KeyName[]): void {
-    const { leaders } = this.#host;
-    if (!this.#host.hasFeature('retryNotices')) return;
-    for (const [group, own] of this.#sharesOf(names))
-      void leaders.step(group, retrySpec, own, { deadlineMs: this.#laterMs(), mark: leaders.newMark(), sinceMs });
-  }
-
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */
   release({ id, mark, participants }: Attempt, but: readonly GroupId[] = []): void {
     for (const [group, participant] of participants) {
@@ -249,11 +240,10 @@ export class TwoPhaseClient {
 
   /**
    * Frees the keys of an attempt that still waits for a partition; it ends in a conflict when that has answered. False
-   * if it may take effect already. `retried`: as for `announceRetry`.
+   * if it may take effect already.
    */
-  abandon(attempt: Attempt, retried: readonly KeyName[]): boolean {
+  abandon(attempt: Attempt): boolean {
     if (!attempt.abandon()) return false;
-    this.announceRetry(attempt, retried);
     this.decisions.abort(attempt.id, attempt.preparing);
     this.release(attempt);
     return true;

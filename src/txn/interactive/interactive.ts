@@ -271,7 +271,7 @@ export class InteractiveTransaction {
     const twoPhase = this.#twoPhase;
     return new Promise<boolean>((resolve, reject) => {
       const giveWay = (): void => {
-        twoPhase.abandon(attempt, []);
+        twoPhase.abandon(attempt);
         reject(new ReplyError(DEADLOCKED));
       };
       twoPhase.deadlocks.watch(attempt.name, twoPhase.lockInOrder(attempt, names), giveWay).then(resolve, reject);

@@ -18,14 +18,15 @@
  * Names are compared without their namespace, because a script may use a name in any of them. They are indexed only
  * when a clock is read, so a queue of ordinary writes costs little.
  *
- * A transaction that has locked a key stops the clock in that namespace only (records/key-locks.ts). If it announces a
- * retry, that clock stays stopped until every write that may be the retry has been evaluated.
+ * A transaction that has locked a key stops the clock in that namespace only (records/key-locks.ts). So does one
+ * that its coordinator reports as under way (noticed-renewals.ts).
  */
 import { Deadlines } from '../../../base/deadlines.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { EXAMINED_KEYS_MAX, leaseWrites } from '../../../commands/locks/renewals.ts';
 import { callsOf, type Job } from '../job.ts';
 import { ArrivalClock } from './arrival-clock.ts';
+import { NoticedRenewals } from './noticed-renewals.ts';
 import { RefusedRenewals } from './refused-renewals.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
@@ -41,14 +42,13 @@ interface Stop {
 }
 
 export class LeaseClocks {
+  readonly noticed = new NoticedRenewals();
   readonly #stops = new TransientMap<Job, Stop>();
   readonly #unindexed = new TransientMap<Stop, true>();
   /** By name: its stops, each with the time that it holds. */
   readonly #byName = new TransientMap<string, Deadlines<Stop>>();
   #ended: Stop[] = [];
   readonly #refused = new RefusedRenewals();
-  /** By qualified name. */
-  readonly #retries = new RefusedRenewals();
   readonly #arrivals: ArrivalClock;
 
   constructor(inputDelayMs: () => number) {
@@ -66,7 +66,7 @@ export class LeaseClocks {
   /** As `read`, for the lock in one namespace. */
   readKey(name: KeyName, nowMs: number): number {
     const clockMs = this.read(name.key, nowMs);
-    return this.#retries.isEmpty ? clockMs : this.#retries.backdate(qualified(name), clockMs);
+    return this.noticed.isEmpty ? clockMs : Math.min(clockMs, this.noticed.heldMsOf(name));
   }
 
   /** The time at which a new write would stop that clock. */
@@ -108,23 +108,13 @@ export class LeaseClocks {
     this.#refused.add(name, heldMs, nowMs, this.#arrivals.shownMs);
   }
 
-  /** A transaction will lock the key again. Until then, the key's clock stops at `heldMs`. */
-  awaitAttempt(name: KeyName, heldMs: number, nowMs: number): void {
-    this.#retries.add(qualified(name), heldMs, nowMs, this.read(name.key, nowMs));
-  }
-
   /** Restarts the clocks whose stops have ended. Hot path: it runs before each evaluation. */
   advance(nowMs: number): void {
     this.#advance(nowMs, true);
     if (this.#ended.length !== 0) this.#removeEnded();
-    if (!this.#refused.isEmpty) this.#refused.expire(this.#shownMs);
-    if (!this.#retries.isEmpty) this.#expireRetries(nowMs);
-  }
-
-  readonly #shownMs = (): number => this.#arrivals.shownMs;
-
-  #expireRetries(nowMs: number): void {
-    this.#retries.expire((name) => this.read(name.slice(1), nowMs));
+    if (!this.#refused.isEmpty) this.#refused.expire(this.#arrivals.shownMs);
+    if (this.noticed.isEmpty) return;
+    this.noticed.advance(Math.min(this.#arrivals.shownMs, this.#byName.get(ANY_NAME)?.nextMs ?? nowMs));
   }
 
   /** An evaluation begins, for which every clock that is behind stays where it is. */
@@ -179,10 +169,6 @@ export class LeaseClocks {
     stops?.delete(stop);
     if (stops?.nextMs === Number.POSITIVE_INFINITY) this.#byName.delete(name);
   }
-}
-
-function qualified({ namespace, key }: KeyName): string {
-  return String.fromCharCode(namespace) + key;
 }
 
 function* namedKeys(job: Job): Generator<string, void, undefined> {

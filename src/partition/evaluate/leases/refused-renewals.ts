@@ -27,10 +27,10 @@ export class RefusedRenewals {
     this.#byName.set(name, [...kept, { heldMs, untilMs }]);
   }
 
-  /** No write for a name that arrived before `doneUpToMs` still needs its refusals. */
-  expire(doneUpToMs: (name: string) => number): void {
+  /** The leader has read all requests that arrived before `readUpToMs`. */
+  expire(readUpToMs: number): void {
     for (const [name, refusals] of this.#byName) {
-      if (refusals.some(({ untilMs }) => untilMs > doneUpToMs(name))) return;
+      if (refusals.some(({ untilMs }) => untilMs > readUpToMs)) return;
       this.#byName.delete(name);
     }
   }

@@ -19,6 +19,7 @@ import {
   LOCK_WAITS,
   type LockRequest,
   RENEW_REQUEST,
+  RENEWAL_NOTICE,
   TRANSACTION_IDS,
 } from '../../records/transaction-messages.ts';
 import type { FetchedObject, KeyCheck, KeyName } from '../../records/transaction-parts.ts';
@@ -172,15 +173,16 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view
   return 1;
 });
 
-/** An attempt is about to release these keys, and another will lock them. Their stopped clocks wait for that one. */
-export const retrySpec = spec('%TXRETRY', 'readonly', KEY_NAMES, (view, keys) => {
-  for (const name of located(view, keys)) {
-    const resident = view.residents.get(name.namespace, name.key);
-    const clockMs = resident === undefined ? view.leases.readKey(name, view.nowMs) : view.clockOf(resident);
+/** Lists the possible renewals that are under way at a coordinator (txn/batch/renewal-notices.ts). */
+export const noticeSpec = spec('%TXNOTICE', 'readonly', RENEWAL_NOTICE, (view, { id, keys }) => {
+  const renewals = located(view, keys).map(({ namespace, key, request, ageMs }) => {
+    const resident = view.residents.peek(namespace, key);
+    const clockMs =
+      resident === undefined ? view.leases.readKey({ namespace, key }, view.nowMs) : view.clockOf(resident);
     // A rival must not pass on an earlier time than that of its own request.
-    const heldMs = Math.max(clockMs, view.firstRunMs);
-    if (heldMs < view.nowMs) view.leases.awaitAttempt(name, heldMs, view.nowMs);
-  }
+    return { namespace, key, request, heldMs: Math.max(clockMs, view.firstRunMs - ageMs) };
+  });
+  view.leases.noticed.replace(id, renewals, view.nowMs);
   view.isUnconfirmed = true;
   return 1;
 });

@@ -72,7 +72,7 @@ import {
   readSpec,
   releaseSpec,
   renewSpec,
-  retrySpec,
+  noticeSpec,
   waitsSpec,
 } from './participant-reads.ts';
 
@@ -211,7 +211,7 @@ export const participantSpecs: readonly DataCommand[] = [
   partsSpec,
   waitsSpec,
   highestSpec,
-  retrySpec,
+  noticeSpec,
 ];
 
 // ---------------------------------------------------------------------------------------------------------------

@@ -20,7 +20,7 @@ import { type Need, WrongPartition } from '../../evaluate/evaluation-interrupts.
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
 import { callsOf, type Job, type JobCall } from '../../evaluate/job.ts';
 import { commitSpec, prepareSpec } from '../../evaluate/steps/participant.ts';
-import { lockSpec, retrySpec } from '../../evaluate/steps/participant-reads.ts';
+import { lockSpec, noticeSpec } from '../../evaluate/steps/participant-reads.ts';
 import { mustBeReadable, type Step } from '../../evaluate/steps/transaction-steps.ts';
 import { ALL_PARTICIPANTS } from '../../records/key-locks.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
@@ -46,9 +46,10 @@ export class Renewals implements WaitObserver {
   }
 
   entered(job: Job): void {
-    // Its request must not seem younger for the time that it waits here.
-    if (job.call?.command === retrySpec) job.firstRunMs ||= this.#time.now() - Math.floor(job.waitedMs);
-    const isLockStep = job.call?.command === lockSpec;
+    const isNotice = job.call?.command === noticeSpec;
+    // Its requests must not seem younger for the time that it waits here.
+    if (isNotice) job.firstRunMs ||= this.#time.now() - Math.floor(job.waitedMs);
+    const isLockStep = isNotice || job.call?.command === lockSpec;
     if (!(isLockStep || mayRenew(job))) return;
     this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
   }
