@@ -22,6 +22,7 @@ import {
   KEY_NAMES,
   LOCK_REQUEST,
   OUTCOME,
+  RENEWAL_NOTICE,
   RESOLVE_REQUEST,
   TRANSACTION_IDS,
 } from '../../../src/partition/records/transaction-messages.ts';
@@ -338,6 +339,7 @@ const leader: FuzzTarget = {
       step('%TXFORWARD', encode(FORWARD_REQUEST, forwarded)),
     ]),
     Buffer.concat([
+      step('%TXNOTICE', encode(RENEWAL_NOTICE, { id, keys: [{ ...key, request: 1, ageMs: 100 }] })),
       step('%TXAWAIT', encode(AWAIT_REQUEST, waiting)),
       step('%TXAWAIT', encode(AWAIT_REQUEST, { ...waiting, id: other, type: null })),
       step('%TXRELEASE', encode(TRANSACTION_IDS, [other])),
