@@ -59,6 +59,10 @@ export class Coordinator {
     return answerFor(member, await this.#scheduler.run(member));
   }
 
+  close(): void {
+    this.#scheduler.close();
+  }
+
   /** The commands of a combined pipeline are separate requests. */
   #noteKeys({ request, keys }: Member): void {
     const { stats, partitions } = this.#tools.host;

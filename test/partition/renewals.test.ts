@@ -18,7 +18,6 @@ import { all, getter, method } from '../simulation/planted/patch.ts';
 import { specOf } from './leader.ts';
 import { A, B, shown, WAITING, World } from './transaction-world.ts';
 import { NOTICE_INTERVAL_MS } from '../../src/txn/batch/renewal-notices.ts';
-import { LOCK_NAMESPACE } from '../../src/values/value.ts';
 import { BATCH_BYTES_MAX } from '../../src/txn/batch/limits.ts';
 
 const words = (line: string): string[] => line.split(' ');
@@ -324,6 +323,15 @@ describe('a renewal that waits at the leader', () => {
       });
     }
 
+    it('counts from its arrival even if the first notice was delayed', async () => {
+      await world.lock(A, ['l'], { leaseMs: 60_000 })();
+      pass(1_500);
+      notify(1, [1, 100]);
+      notify(2, [1, 1_000]);
+      await world.release(A);
+      assert.ok(await isHeld());
+    });
+
     it('ignores a notice that was overtaken, and ends when the coordinator is silent', async () => {
       notify(2, [1, 0]);
       notify(1);
@@ -344,7 +352,8 @@ describe('a renewal that waits at the leader', () => {
 
     it('does not revive a lease that has ended', async () => {
       await send(acquire('me'))();
-      pass(1_500);
+      // Nothing removes the lease meanwhile.
+      world.leader.nowMs += 1_500;
       const keys = [{ namespace: LOCK_NAMESPACE, key: 'l', request: 1, ageMs: 1_000 }];
       world.send('%TXNOTICE', encode(RENEWAL_NOTICE, { id: A, keys }));
       assert.equal(await send(words('KAHUNA.LOCK EXTEND l me PX 1000'))(), 'null');
@@ -418,6 +427,12 @@ describe('a renewal in a cluster', () => {
       );
     });
   }
+
+  it('keeps a lock while MACQUIRE waits for another one in an earlier partition', async () => {
+    await scene.ask(`KAHUNA.LOCK ACQUIRE ${right} me PX 1000`);
+    const taking = `KAHUNA.LOCK ACQUIRE ${left} me PX 1000`;
+    assert.equal(await behind(taking, 4_000, [`KAHUNA.LOCK MACQUIRE 2 ${left} ${right} me PX 1000`]), '1,1');
+  });
 
   describe('in a batch', () => {
     const script = "return{redis.call('PEXPIRE',KEYS[1],60000),redis.call('INCR',KEYS[2])}";

@@ -6,8 +6,8 @@
  * its timestamp only after a round (partition/leader/flow/ordered-writes.ts). The two majorities intersect.
  *
  * Invariants:
- * - A round needs a majority of some voters, in which every node has these voters and has not lost its Raft log. They
- *   need not be the voters that the asking node has: a node that leaves may never learn the last change.
+ * - A round needs a majority of one configuration, all of whom have that configuration and their Raft logs. The asking
+ *   node may have another one, because a node that leaves may never learn the last change.
  * - A write relies only on nodes that have *recovered*: they have asked the leaders of all partitions for their
  *   timestamps, since they started and since the members last changed. So the number needs no disk.
  *

@@ -6,7 +6,7 @@
 
 /** Requests in one batch. */
 export const MEMBERS_MAX = 128;
-/** Keys of a request that may join a batch. A larger request gains little, and would delay the others. */
+/** Keys of a request that may join a batch or a renewal notice. A larger request would delay the others. */
 export const MEMBER_KEYS_MAX = 64;
 /** The same for its arguments, and for what it writes, in bytes. */
 export const MEMBER_BYTES_MAX = 256 * 1024;

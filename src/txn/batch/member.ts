@@ -126,9 +126,10 @@ export class Member {
 
   /** True if it may renew or fence a lease. */
   get mayNeedLease(): boolean {
-    return callsOf(this.request).some(
-      (call) => call.command.isFence || (!call.command.isReadonly && !call.command.mayBlock && tellsTime(call)),
-    );
+    return callsOf(this.request).some((call) => {
+      const { isFence, isReadonly, mayBlock, namespace } = call.command;
+      return isFence || (!isReadonly && (!mayBlock || namespace === LOCK_NAMESPACE) && tellsTime(call));
+    });
   }
 
   /** True if it was forwarded, and has now gone back to its entry node. No attempt may commit it afterwards. */

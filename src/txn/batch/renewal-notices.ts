@@ -7,73 +7,101 @@
  */
 import type { GroupId } from '../../base/ids.ts';
 import { TransientMap } from '../../base/maps/transient-map.ts';
+import type { TimerHandle } from '../../base/platform.ts';
 import { noticeSpec } from '../../partition/evaluate/steps/participant-reads.ts';
 import type { NoticedKey } from '../../partition/records/transaction-messages.ts';
 import type { TransactionTools } from '../commit/two-phase-client.ts';
-import { keysByGroup } from '../keys.ts';
+import { keysByGroup, type KeySet } from '../keys.ts';
 import { MEMBER_KEYS_MAX } from './limits.ts';
 import type { Member } from './member.ts';
 
 /** The time between two lists, and the age from which a request is listed, in ms. */
 export const NOTICE_INTERVAL_MS = 100;
-/** These bound the size of all lists together. The oldest requests come first. */
-const KEYS_MAX = 2_048;
-const KEY_BYTES_MAX = 1_024;
+/** The size of all lists together. A longer message would travel in pieces, which count as progress of its link. */
+const BYTES_MAX = 60 * 1024;
+const KEY_OVERHEAD_BYTES = 20;
+/** A leader that has not answered this many lists gets no more. Those that wait there stop its clocks. */
+const UNANSWERED_MAX = 20;
+
+interface Pending {
+  readonly keys: KeySet;
+  readonly request: number;
+  /** A blocking request begins again when it is woken. */
+  readonly beganMs: number;
+}
 
 export class RenewalNotices {
   readonly #tools: TransactionTools;
-  /** The requests under way, in order of arrival, each with its number. */
-  readonly #members = new TransientMap<Member, number>();
+  /** The requests under way, in order of arrival. */
+  readonly #members = new TransientMap<Member, Pending>();
+  readonly #unanswered = new Map<GroupId, number>();
   #memberCount = 0;
   /** The partitions whose last list was not empty. */
   #notified: readonly GroupId[] = [];
-  #isScheduled = false;
+  #timer: TimerHandle | null = null;
+  #isClosed = false;
 
   constructor(tools: TransactionTools) {
     this.#tools = tools;
   }
 
   begin(member: Member): void {
-    if (!member.mayNeedLease || !this.#tools.host.hasFeature('renewalNotices')) return;
-    this.#members.set(member, ++this.#memberCount);
-    if (!this.#isScheduled) this.#schedule();
+    const { host } = this.#tools;
+    if (this.#isClosed || !member.mayNeedLease || !host.hasFeature('renewalNotices')) return;
+    this.#members.set(member, { keys: member.keys, request: ++this.#memberCount, beganMs: host.clock.monotonicMs() });
+    this.#timer ??= this.#sendLater();
   }
 
   end(member: Member): void {
     this.#members.delete(member);
   }
 
-  #schedule(): void {
-    this.#isScheduled = this.#members.size > 0;
-    if (!this.#isScheduled) return;
-    this.#tools.host.timers.after(NOTICE_INTERVAL_MS, () => {
-      this.#send();
-      this.#schedule();
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #sendLater(): TimerHandle {
+    const { timers, partitions } = this.#tools.host;
+    return timers.after(NOTICE_INTERVAL_MS, () => {
+      const lists = keysByGroup(this.#slowKeys(), partitions);
+      // The empty list of a merged partition would replace that of its successor.
+      const before = this.#notified.filter((group) => partitions.groups.includes(group));
+      this.#notified = [...lists.keys()];
+      for (const group of new Set([...before, ...lists.keys()])) void this.#send(group, lists.get(group) ?? []);
+      this.#timer = this.#members.size > 0 ? this.#sendLater() : null;
     });
   }
 
-  #send(): void {
-    const { clock, partitions, leaders, commandTimeoutMs } = this.#tools.host;
-    const nowMs = clock.monotonicMs();
-    const lists = keysByGroup(this.#slowKeys(nowMs), partitions);
-    for (const group of new Set([...lists.keys(), ...this.#notified])) {
-      const notice = { id: this.#tools.twoPhase.newId(), keys: lists.get(group) ?? [] };
-      // If it is lost, the next list follows, or the previous one expires.
-      void leaders.step(group, noticeSpec, notice, { deadlineMs: nowMs + commandTimeoutMs, mark: leaders.newMark() });
-    }
-    this.#notified = [...lists.keys()];
+  /** If the list is lost, the next one follows, or the previous one expires. */
+  async #send(group: GroupId, keys: readonly NoticedKey[]): Promise<void> {
+    const { clock, leaders, commandTimeoutMs } = this.#tools.host;
+    const count = this.#unanswered.get(group) ?? 0;
+    if (count === UNANSWERED_MAX) return;
+    this.#unanswered.set(group, count + 1);
+    const sinceMs = clock.monotonicMs();
+    const options = { sinceMs, deadlineMs: sinceMs + commandTimeoutMs, mark: leaders.newMark() };
+    await leaders.step(group, noticeSpec, { id: this.#tools.twoPhase.newId(), keys }, options);
+    const left = (this.#unanswered.get(group) ?? 1) - 1;
+    if (left > 0) this.#unanswered.set(group, left);
+    else this.#unanswered.delete(group);
   }
 
-  #slowKeys(nowMs: number): readonly NoticedKey[] {
-    const keys: NoticedKey[] = [];
-    for (const member of this.#members.keys()) {
-      const request = this.#members.get(member) ?? 0;
-      const ageMs = Math.round(nowMs - member.sinceMs);
-      if (ageMs < NOTICE_INTERVAL_MS) continue;
-      for (const { namespace, key } of member.keys.names.slice(0, MEMBER_KEYS_MAX))
-        if (key.length <= KEY_BYTES_MAX) keys.push({ namespace, key, request, ageMs });
-      if (keys.length >= KEYS_MAX) break;
+  /** The oldest requests come first. Large ones are left out, so that they cannot displace many others. */
+  #slowKeys(): readonly NoticedKey[] {
+    const nowMs = this.#tools.host.clock.monotonicMs();
+    const listed: NoticedKey[] = [];
+    let bytes = 0;
+    for (const { keys, request, beganMs } of this.#members.values()) {
+      const ageMs = Math.round(nowMs - beganMs);
+      if (ageMs < NOTICE_INTERVAL_MS) break;
+      if (keys.names.length > MEMBER_KEYS_MAX) continue;
+      for (const { namespace, key } of keys.names) {
+        if (bytes + key.length + KEY_OVERHEAD_BYTES > BYTES_MAX) break;
+        bytes += key.length + KEY_OVERHEAD_BYTES;
+        listed.push({ namespace, key, request, ageMs });
+      }
     }
-    return keys;
+    return listed;
   }
 }

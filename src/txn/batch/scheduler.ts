@@ -56,6 +56,10 @@ export class BatchScheduler {
     }
   }
 
+  close(): void {
+    this.#notices.close();
+  }
+
   /** Applies the rules above. Returns the queue if the request has joined one. */
   #place(member: Member): BatchQueue | null {
     const { host } = this.#tools;

@@ -64,6 +64,7 @@ export function createTransactions(options: TransactionsOptions): Transactions {
     begin: (chosen, mark) => new InteractiveTransaction({ host, twoPhase, asOfReads }, { options: chosen, mark }),
     close() {
       abandoned.close();
+      coordinator.close();
       twoPhase.decisions.isClosed = true;
     },
   };

@@ -40,7 +40,8 @@ export class NoticedRenewals {
     for (const renewal of listed) {
       const name = `${id.epoch} ${renewal.request} ${renewal.namespace} ${renewal.key}`;
       // A list that was delayed must not make a request seem younger.
-      renewals.set(name, last?.renewals.get(name) ?? renewal);
+      const known = last?.renewals.get(name);
+      renewals.set(name, known !== undefined && known.heldMs < renewal.heldMs ? known : renewal);
       this.#hold(renewal);
     }
     this.#lists.set(id.node, { id, untilMs: nowMs + REPEAT_WITHIN_MS, renewals });

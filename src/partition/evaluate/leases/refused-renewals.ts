@@ -1,6 +1,6 @@
 /** Renewals that the leader had to refuse. Each holds the clock of its lock until its client can have sent it again. */
 
-/** The client has this long, in ms. */
+/** A client or a coordinator has this long to repeat its request, in ms. */
 export const REPEAT_WITHIN_MS = 2_000;
 
 export class RefusedRenewals {

@@ -176,7 +176,7 @@ export const releaseSpec = spec('%TXRELEASE', 'readonly', TRANSACTION_IDS, (view
 /** Lists the possible renewals that are under way at a coordinator (txn/batch/renewal-notices.ts). */
 export const noticeSpec = spec('%TXNOTICE', 'readonly', RENEWAL_NOTICE, (view, { id, keys }) => {
   const renewals = located(view, keys).map(({ namespace, key, request, ageMs }) => {
-    const resident = view.residents.peek(namespace, key);
+    const resident = view.residents.get(namespace, key);
     const clockMs =
       resident === undefined ? view.leases.readKey({ namespace, key }, view.nowMs) : view.clockOf(resident);
     // A rival must not pass on an earlier time than that of its own request.

@@ -49,9 +49,9 @@ export class Renewals implements WaitObserver {
     const isNotice = job.call?.command === noticeSpec;
     // Its requests must not seem younger for the time that it waits here.
     if (isNotice) job.firstRunMs ||= this.#time.now() - Math.floor(job.waitedMs);
-    const isLockStep = isNotice || job.call?.command === lockSpec;
-    if (!(isLockStep || mayRenew(job))) return;
-    this.#view.leases.stop(job, this.#time.now(), isLockStep || callsOf(job).some(isScript));
+    const isForTransaction = isNotice || job.call?.command === lockSpec;
+    if (!(isForTransaction || mayRenew(job))) return;
+    this.#view.leases.stop(job, this.#time.now(), isForTransaction || callsOf(job).some(isScript));
   }
 
   /** An evaluation of the job has ended with this need. */
