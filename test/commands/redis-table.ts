@@ -16,7 +16,7 @@ const DIFFERS: Readonly<Record<string, string>> = {
   'acl|save': 'writes the users of the whole cluster',
   'acl|setuser': 'applies to all nodes; the number of users and rules is [limited](limits.md)',
   asking: 'has no effect, because any node serves any key',
-  'client|tracking': 'invalidates all keys after `SWAPDB` and leader changes',
+  'client|tracking': 'also invalidates unchanged keys after `SWAPDB` and leader changes',
   'cluster|count-failure-reports': 'always returns 0',
   'cluster|countkeysinslot': 'reads the keys of the slot, whichever node leads it',
   'cluster|getkeysinslot': 'answers for any slot, whichever node leads it',

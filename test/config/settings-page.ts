@@ -103,7 +103,8 @@ function settingTable(topic: SettingTopic): string[] {
 function factTable(): string[] {
   const lines = [
     'Kahuna rejects any other value of these settings, because ignoring it would silently break a deployment that relies on',
-    'it. For the same reason, it rejects the directives `user`, `rename-command`, `loadmodule` and `sentinel` in a file.',
+    'it. For the same reason, it rejects the directives `user`, `rename-command`, `loadmodule` and `sentinel` in a file,',
+    "except for Redis 8's four bundled modules and an unchanged default user, which it ignores.",
     '',
     '| Setting | Value | Reason |',
     '|---|---|---|',

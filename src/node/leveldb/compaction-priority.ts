@@ -1,7 +1,7 @@
 /**
  * Lowers the CPU priority of LevelDB's compaction thread, as RocksDB can. A compaction keeps a core busy for about a
  * second, and on a small machine the thread that serves requests would otherwise take turns with it
- * (bench: compat/bench/latency).
+ * (bench: compat/bench/latency). V8's threads keep their priority, because that thread often waits for them.
  *
  * Only Linux gives each thread a priority of its own. The library does not name its thread, and starts it at the first
  * compaction of the process. So the thread is recognized as the only one that has appeared since before the first
