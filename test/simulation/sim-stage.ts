@@ -6,7 +6,7 @@ import { SimClient } from './client.ts';
 import { surelyUntil } from './profile.ts';
 import type { WorkloadName } from './workloads/names.ts';
 import { plain, type Stage } from './workloads/stage.ts';
-import { movesReplicas } from './topology.ts';
+import { balancerSettings, movesReplicas } from './topology.ts';
 import { idleLeftMs } from './quiescence.ts';
 import type { World } from './world.ts';
 
@@ -36,6 +36,11 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
       for (const machine of machines)
         if (world.running(machine)?.cluster.hasFeature('revisionOrder')) upgraded.add(machine);
       return profile.retentionMs > 0 && world.initialMembers.every((machine) => upgraded.has(machine));
+    },
+    zoneRankOf(host) {
+      const machine = machines.find(({ name }) => name === host);
+      const { zone, 'leader-zones': zones } = balancerSettings(world, machine);
+      return zone && zones.split(',').includes(zone) ? zones.split(',').indexOf(zone) : Infinity;
     },
     random: world.random,
     get nowMs() {

@@ -1,6 +1,7 @@
 /**
  * Clients that ask any node for the Sentinel master. That puts Sentinel in use, so the other workloads of the run meet
- * switchovers and closed connections. After the faults, all nodes name one master, and it stays.
+ * switchovers and closed connections. After the faults, all nodes name one master. It stays, unless it returns to a
+ * zone that `leader-zones` prefers, after which the observation begins again.
  */
 import { Actor, actors, mustRead, type Workload } from '../workload.ts';
 import type { Stage } from './stage.ts';
@@ -32,10 +33,17 @@ export class SentinelWorkload implements Workload {
     const actor = new Actor(this.#stage, 'sentinel-final');
     // If all nodes were down at once, the first question puts Sentinel in use again.
     await mustRead(actor, ...ASK);
+    let bestRank = Infinity;
     for (let i = 0; i < FINAL_ASKS; i++) {
       await this.#stage.sleep(FINAL_PAUSE_MS);
       actor.reconnect();
-      this.#finalMasters.add(String((await mustRead(actor, ...ASK)).reply));
+      const { reply } = await mustRead(actor, ...ASK);
+      const rank = this.#stage.zoneRankOf?.(reply[0]) ?? Infinity;
+      if (rank < bestRank && this.#finalMasters.size <= 1) {
+        [bestRank, i] = [rank, 0];
+        this.#finalMasters.clear();
+      }
+      this.#finalMasters.add(String(reply));
     }
   }
 
