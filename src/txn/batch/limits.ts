@@ -21,7 +21,7 @@ export const BATCH_TIMEOUTS_MAX = 0.2;
 export const MEMBER_SLICES_MAX = 10;
 /** Round trips that the evaluation of one member may need while the others wait. */
 export const MEMBER_ROUNDS_MAX = 32;
-/** Conflicts that a request may have. After more, it continues alone. */
+/** After more conflicts a request continues alone, because another member may be causing all of them. */
 export const MEMBER_CONFLICTS_MAX = 4;
 /**
  * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it
@@ -56,7 +56,7 @@ export const INDEPENDENT_RUNNING_MAX = 4;
 export const INDEPENDENT_ROUND_TRIP_MS = 10;
 /** A node with more requests stays busy for this long, in ms, because it is idle for a moment after each batch. */
 export const BUSY_MS = 250;
-/** A node with more requests than this forms batches that are large enough, and forwards none. */
+/** A node with more requests than this forwards none. This bounds those that a silent coordinator can hold up. */
 export const INDEPENDENT_FORWARDED_MAX = 32;
 /** Time within which their batch must be prepared, besides its round trips, in ms. */
 export const INDEPENDENT_PREPARE_MS = 250;
