@@ -25,12 +25,22 @@ function beginRequests(count: number) {
 }
 
 describe('renewal notices', () => {
-  it('fit one message, and do not pile up at a busy leader', async () => {
-    const { time, sent } = beginRequests(5_000);
-    await time.pass(3_000);
+  it('fit one message, and go to a busy leader for a minute', async () => {
+    const { time, sent } = beginRequests(3_000);
+    await time.pass(60_000);
+    assert.equal(sent.length, 60_000 / NOTICE_INTERVAL_MS);
     assert.ok(sent.splice(0)[0].payload.length < WHOLE_BYTES_MAX);
     await time.pass(1_000);
     assert.equal(sent.length, 0);
+  });
+
+  it('keep the first keys of a request that discovers many, and leave room for later requests', async () => {
+    const { time, sent, notices } = beginRequests(0);
+    const [names, later] = ['declared', 'later'.repeat(20)].map((key) => [{ namespace: 0, key }]);
+    for (const own of [names, later]) notices.begin({ mayNeedLease: true, keys: { names: own } });
+    for (let i = 0; i < 5_000; i++) names.push({ namespace: 0, key: `k${i}` });
+    await time.pass(NOTICE_INTERVAL_MS);
+    assert.match(sent[0].payload.toString(), /declared.*later/s);
   });
 
   it('do not go to a partition that was merged', async () => {

@@ -128,6 +128,7 @@ export class Member {
   get mayNeedLease(): boolean {
     return callsOf(this.request).some((call) => {
       const { isFence, isReadonly, mayBlock, namespace } = call.command;
+      // MACQUIRE may block, but it also renews.
       return isFence || (!isReadonly && (!mayBlock || namespace === LOCK_NAMESPACE) && tellsTime(call));
     });
   }

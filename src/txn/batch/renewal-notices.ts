@@ -17,11 +17,13 @@ import type { Member } from './member.ts';
 
 /** The time between two lists, and the age from which a request is listed, in ms. */
 export const NOTICE_INTERVAL_MS = 100;
-/** The size of all lists together. A longer message would travel in pieces, which count as progress of its link. */
+/** The size of all lists together. A longer message would travel in pieces, which suspend the timeouts of its link. */
 const BYTES_MAX = 60 * 1024;
+/** One request must not displace many others. */
+const REQUEST_BYTES_MAX = 4 * 1024;
 const KEY_OVERHEAD_BYTES = 20;
-/** A leader that has not answered this many lists gets no more. Those that wait there stop its clocks. */
-const UNANSWERED_MAX = 20;
+/** Lists that may wait at a busy leader. They cover the longest script that the default settings allow. */
+const UNANSWERED_MAX = 60_000 / NOTICE_INTERVAL_MS;
 
 interface Pending {
   readonly keys: KeySet;
@@ -48,6 +50,7 @@ export class RenewalNotices {
   begin(member: Member): void {
     const { host } = this.#tools;
     if (this.#isClosed || !member.mayNeedLease || !host.hasFeature('renewalNotices')) return;
+    if (member.keys.names.length > MEMBER_KEYS_MAX) return;
     this.#members.set(member, { keys: member.keys, request: ++this.#memberCount, beganMs: host.clock.monotonicMs() });
     this.#timer ??= this.#sendLater();
   }
@@ -87,7 +90,7 @@ export class RenewalNotices {
     else this.#unanswered.delete(group);
   }
 
-  /** The oldest requests come first. Large ones are left out, so that they cannot displace many others. */
+  /** The oldest requests come first. So do the keys that a request has declared. */
   #slowKeys(): readonly NoticedKey[] {
     const nowMs = this.#tools.host.clock.monotonicMs();
     const listed: NoticedKey[] = [];
@@ -95,9 +98,9 @@ export class RenewalNotices {
     for (const { keys, request, beganMs } of this.#members.values()) {
       const ageMs = Math.round(nowMs - beganMs);
       if (ageMs < NOTICE_INTERVAL_MS) break;
-      if (keys.names.length > MEMBER_KEYS_MAX) continue;
+      const bytesMax = Math.min(BYTES_MAX, bytes + REQUEST_BYTES_MAX);
       for (const { namespace, key } of keys.names) {
-        if (bytes + key.length + KEY_OVERHEAD_BYTES > BYTES_MAX) break;
+        if (bytes + key.length + KEY_OVERHEAD_BYTES > bytesMax) break;
         bytes += key.length + KEY_OVERHEAD_BYTES;
         listed.push({ namespace, key, request, ageMs });
       }

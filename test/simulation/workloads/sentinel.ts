@@ -40,7 +40,8 @@ export class SentinelWorkload implements Workload {
       const { reply } = await mustRead(actor, ...ASK);
       const rank = this.#stage.zoneRankOf?.(reply[0]) ?? Infinity;
       if (rank < bestRank && this.#finalMasters.size <= 1) {
-        [bestRank, i] = [rank, 0];
+        bestRank = rank;
+        i = 0;
         this.#finalMasters.clear();
       }
       this.#finalMasters.add(String(reply));

@@ -84,7 +84,7 @@ export interface Stage {
   readonly history?: { readonly retentionMs: number; readonly retentionCount: number };
   /** True once revisions follow real time, which needs cluster version 6. */
   readonly ordersRevisions?: boolean;
-  /** The position of a host's zone in `leader-zones`; Infinity if it has none. Absent if there are no zones. */
+  /** The position of a host's zone in `leader-zones`; Infinity if it has none. Only the simulator has zones. */
   readonly zoneRankOf?: (host: string) => number;
   /** Number of replicas per partition, leader included. */
   readonly replicaCount: number;
