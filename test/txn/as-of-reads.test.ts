@@ -35,6 +35,16 @@ describe('a read at a point in time', () => {
     assert.equal(await world.settled(reading), '*1 $4 1old');
   });
 
+  it('returns a complete result even if a slow leader has delivered it after the deadline', async () => {
+    const world = await Partitions.create();
+    const request = { ...world.request({ calls: [['KEYS', '*']] }), deadlineMs: world.nowMs + 50 };
+    world.interfere = async () => {
+      await new Promise<void>((resolve) => world.after(100, resolve));
+      return encode(FOUND_KEYS, { keys: ['x'], next: 0n });
+    };
+    assert.equal(await world.settled(new AsOfReads(world, ALL_SLOTS_AT_FIRST).run(request, 1)), '*1 $1 x');
+  });
+
   it('names the deadline as the reason if that passes between two rounds', async () => {
     const world = await Partitions.create();
     await world.run(['SET', '1key', 'a']);

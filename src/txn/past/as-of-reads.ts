@@ -67,12 +67,12 @@ export class AsOfReads {
     });
     const isWanted = (): boolean => true;
     const supply = async (need: NotResident, realWork: number): Promise<void> => {
+      if (!isScript && host.clock.monotonicMs() >= request.deadlineMs) fail(LATE);
       const run = { requests: [request], earlier: null, realWork, isWanted };
       if (need instanceof NotListed) need.take(await this.#page(at, need.request, options()));
       else if (!(need instanceof NotFetched)) throw need;
       else if (!(await reconnaissance.supply(need, run, (predicted) => this.fetch(keys, predicted.keys, options()))))
         await this.fetch(keys, need.names, options());
-      if (!isScript && host.clock.monotonicMs() >= request.deadlineMs) fail(LATE);
     };
     const begin = (): void => view.begin(request.protocol);
     const evaluation = await new Evaluator(request, view, host, { begin, isWanted, supply }).run();
