@@ -34,6 +34,17 @@ describe('a gradual removal', () => {
     await untilShortened();
   });
 
+  it('frees one file at a time', async () => {
+    const earlier = join(directory, 'earlier');
+    const opened = fs.openSync(earlier, 'w');
+    fs.ftruncateSync(opened, 200 * FREED_STEP_BYTES);
+    for (const removed of [earlier, path]) await removeGradually(removed, () => Promise.resolve());
+    await untilShortened();
+    const left = fs.fstatSync(opened).size;
+    fs.closeSync(opened);
+    assert.ok(left <= 2 * FREED_STEP_BYTES, `${left} bytes of the earlier file are left`);
+  });
+
   it('leaves the content of a file that has another name', async () => {
     const [linked, kept] = [join(directory, 'linked'), join(directory, 'kept')];
     fs.copyFileSync(path, linked);
