@@ -136,8 +136,11 @@ export const BYTES_PER_TOMBSTONE = 8_192;
 /** The most keys that are packed before an evaluation. The others wait for a later evaluation or a timer. */
 export const PACKED_PER_EVALUATION = 256;
 export const PACKED_PER_TICK = 8_192;
-/** Resident keys that unloading visits in one tick. */
-export const UNLOAD_STEPS_PER_TICK = 20_000;
+/**
+ * The resident keys that unloading visits at once. If all keys were used recently, as in a bulk load, it must pass them
+ * all before it frees any. That would delay locks by half a second at the urgent rate (bench: compat/bench/growth).
+ */
+export const UNLOAD_STEPS = { usual: 2_000, urgent: 20_000 };
 /**
  * Elements of a large collection, in bytes, that are sent at once to a command which also needs keys of other
  * partitions, as SUNION may. A larger collection is copied, and sent in pages. Commands with keys in one partition are

@@ -50,6 +50,20 @@ describe('resident keys', () => {
     assert.ok(!budget.isExceeded);
   });
 
+  it('that were all used are passed in several ticks, unless memory is far above its limit', () => {
+    const ticksToMeet = (share) => {
+      const budget = new MemoryBudget(0);
+      const table = new ResidentTable(budget, new KeyLocks(), 7);
+      for (let i = 0; i < 10_000; i++) add(table, `k${i}`, { isReferenced: true });
+      budget.limitBytes = share * budget.usedBytes;
+      let ticks = 0;
+      for (; budget.isExceeded; ticks++) table.unload(0, budget.unloadSteps);
+      return ticks;
+    };
+    assert.ok(ticksToMeet(0.99) >= 5);
+    assert.equal(ticksToMeet(0.8), 1);
+  });
+
   it('stay while their last change is not in LevelDB, absent ones too', () => {
     const budget = new MemoryBudget(0);
     const table = new ResidentTable(budget, new KeyLocks(), 7);

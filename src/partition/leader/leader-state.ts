@@ -19,7 +19,7 @@ import { HistoryReads } from '../evaluate/past/history-reads.ts';
 import { ReadResults } from '../evaluate/read-results.ts';
 import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
-import { UNLOAD_STEPS_PER_TICK, PACKED_PER_TICK } from '../limits.ts';
+import { PACKED_PER_TICK } from '../limits.ts';
 import { SPLIT, type Split } from '../records/entry-format.ts';
 import { ALL_PARTICIPANTS, KeyLocks, type Participant } from '../records/key-locks.ts';
 import type { OpenDecision, StoredTransactions } from '../records/open-transactions.ts';
@@ -269,13 +269,8 @@ export class LeaderState implements EvaluationContext {
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
-    if (budget.isExceeded) {
-      keyspaceStats.unloadedKeys += this.view.residents.unload(
-        appliedIndex,
-        UNLOAD_STEPS_PER_TICK,
-        this.host.time.now(),
-      );
-    }
+    if (budget.isExceeded)
+      keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
     this.expiries.compact(this.residentKeys);
   }
 

@@ -17,11 +17,14 @@ import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { hasPackedForm, residentBytes } from '../../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { KeyLocks } from '../../records/key-locks.ts';
-import { APPLY_EARLY_BYTES } from '../../limits.ts';
+import { APPLY_EARLY_BYTES, UNLOAD_STEPS } from '../../limits.ts';
 import type { Part } from './bucket-range.ts';
 import { NamespaceKeys } from './namespace-keys.ts';
 import { ResidentKey } from './resident-key.ts';
 import { Tombstones } from './tombstones.ts';
+
+/** Unloading is urgent beyond this multiple of the limit. */
+const URGENT_RATIO = 1.1;
 
 /** Memory of the resident keys of all partitions of a node, limited by `maxmemory`. */
 export class MemoryBudget {
@@ -41,6 +44,11 @@ export class MemoryBudget {
 
   get isExceeded(): boolean {
     return this.limitBytes !== 0 && this.usedBytes > this.limitBytes;
+  }
+
+  get unloadSteps(): number {
+    const isUrgent = this.usedBytes > Math.min(URGENT_RATIO * this.limitBytes, this.overfullBytes);
+    return isUrgent ? UNLOAD_STEPS.urgent : UNLOAD_STEPS.usual;
   }
 
   /**
