@@ -227,6 +227,21 @@ describe('LevelDB with google/leveldb#320', () => {
     assert.ok(count.iterators > 90);
   });
 
+  it('leaves half of the thread pool to the log, however many batches are written', async () => {
+    const { store, write } = await openAdapter();
+    const { batch_write: real } = binding;
+    closers.push(() => Object.assign(binding, { batch_write: real }));
+    let [running, most] = [0, 0];
+    binding.batch_write = (...args) => {
+      most = Math.max(most, ++running);
+      return real(...args).finally(() => running--);
+    };
+    const keys = Array.from({ length: 20 }, (_, i) => encodeRecordKey(i, 0, 'key'));
+    await Promise.all(keys.map((key) => write(key, NEW)));
+    assert.equal(most, 2);
+    assert.ok(keys.every((key) => store.getSync(key) !== undefined));
+  });
+
   it('a batch that stays empty takes nothing from the library, which would keep it for good', async () => {
     const { store } = await openAdapter();
     const { batch_init: real } = binding;

@@ -5,8 +5,17 @@
  * for the view. So a view shows all writes that were complete when it was asked for, perhaps those that were in flight,
  * and none that was started later. Writes run in parallel as long as nobody asks for a view.
  */
+
+/**
+ * LevelDB makes writes wait while it flushes a memtable, each on one of the pool's four threads. The others must stay
+ * free for the syncs of the Raft log.
+ */
+const RUNNING_MAX = 2;
+
 export class WriteGate {
+  /** The writes in flight, including those that wait for a thread. */
   #underWayCount = 0;
+  readonly #awaitingThread: (() => void)[] = [];
   /** Steps that run as soon as no write is in flight. */
   #whenIdle: (() => void)[] = [];
   /** Steps that run only if another write follows, before it starts. */
@@ -22,6 +31,7 @@ export class WriteGate {
 
   /** A write has completed or failed. */
   written(): void {
+    this.#awaitingThread.shift()?.();
     if (--this.#underWayCount > 0) return;
     if (this.#whenIdle.length > 0) for (const step of this.#whenIdle.splice(0)) step();
     if (this.#waitingWrites.length > 0) this.#open();
@@ -60,7 +70,9 @@ export class WriteGate {
     }
     const starts = this.#waitingWrites;
     this.#waitingWrites = [];
-    this.#underWayCount += starts.length;
-    for (const start of starts) start();
+    for (const start of starts) {
+      if (this.#underWayCount++ < RUNNING_MAX) start();
+      else this.#awaitingThread.push(start);
+    }
   }
 }
