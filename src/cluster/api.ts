@@ -160,13 +160,9 @@ export interface ChangeFeed {
 /** The operations of KAHUNA.BACKUP. Both reject with ReplyError. */
 export interface Backups {
   /** As `PartitionCalls.timestamp`, but changes of users, functions and scripts count too. */
-  timestamp(deadlineMs: number): Promise<Timestamp>;
+  timestamp(): Promise<Timestamp>;
   /** Entries (partition/records/backup/entries.ts) as of a timestamp. The first and the last cursor are '0'. */
-  page(
-    at: Timestamp,
-    cursor: string,
-    deadlineMs: number,
-  ): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
+  page(at: Timestamp, cursor: string): Promise<{ readonly next: string; readonly entries: Uint8Array }>;
   /**
    * The same for the changes (partition/records/backup/changes.ts) that were committed after one timestamp and up to
    * another.
@@ -174,7 +170,6 @@ export interface Backups {
   changes(
     interval: { readonly after: Timestamp; readonly upTo: Timestamp },
     cursor: string,
-    deadlineMs: number,
   ): ReturnType<Backups['page']>;
 }
 
@@ -192,11 +187,11 @@ export interface PartitionCalls {
    * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
    * everything that is requested after the answer.
    */
-  timestamp(deadlineMs: number): Promise<Timestamp>;
+  timestamp(): Promise<Timestamp>;
   /** The latest time of any partition: greater timestamps lie in the future. */
-  latestTimestamp(deadlineMs: number): Promise<Timestamp>;
+  latestTimestamp(): Promise<Timestamp>;
   /** Oldest timestamp as of which every key can be read at the current leaders. */
-  historyFloor(deadlineMs: number): Promise<Timestamp>;
+  historyFloor(): Promise<Timestamp>;
 }
 
 export interface Discovery {
@@ -359,7 +354,7 @@ export interface Cluster {
   waitForReplicas(session: WriteMark, count: number, timeoutMs: number): Promise<number>;
   readonly calls: PartitionCalls;
   /** As `calls.timestamp`, and everything can be read as of this timestamp or later for `keepMs`. */
-  keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp>;
+  keptTimestamp(keepMs: number): Promise<Timestamp>;
   /** The past timestamps that this node can read. */
   readonly historyReport: HistoryReport;
   readonly holds: HoldsApi;

@@ -229,9 +229,9 @@ export interface HoldsHost {
   retentionMs(): number;
   /** See GroupCalls. */
   readonly calls: {
-    call(group: GroupId, spec: DataCommand, args: readonly Buffer[], options: { deadlineMs?: number }): Promise<Reply>;
-    latestTimestamp(deadlineMs: number): Promise<Timestamp>;
-    pass(at: Timestamp, deadlineMs: number): Promise<void>;
+    call(group: GroupId, spec: DataCommand, args: readonly Buffer[]): Promise<Reply>;
+    latestTimestamp(): Promise<Timestamp>;
+    pass(at: Timestamp): Promise<void>;
   };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Reads the records of the metadata group on this node. */
@@ -244,14 +244,11 @@ export interface HoldsApi {
   acquire(
     holder: string,
     wanted: { readonly at: Timestamp; readonly leaseMs: number },
-    deadlineMs: number,
   ): Promise<{ readonly id: number; readonly at: Timestamp }>;
   /** False if the hold does not exist. */
-  renew(id: number, leaseMs: number, deadlineMs: number): Promise<boolean>;
-  release(id: number, deadlineMs: number): Promise<boolean>;
-  list(
-    deadlineMs: number,
-  ): Promise<
+  renew(id: number, leaseMs: number): Promise<boolean>;
+  release(id: number): Promise<boolean>;
+  list(): Promise<
     readonly { readonly id: number; readonly holder: string; readonly at: Timestamp; readonly ttlMs: number }[]
   >;
 }
@@ -270,40 +267,39 @@ export class Holds implements HoldsApi {
   async acquire(
     holder: string,
     { at, leaseMs }: { readonly at: Timestamp; readonly leaseMs: number },
-    deadlineMs: number,
   ): Promise<{ readonly id: number; readonly at: Timestamp }> {
-    const wanted = at === 0 ? await this.#host.calls.latestTimestamp(deadlineMs) : at;
+    const wanted = at === 0 ? await this.#host.calls.latestTimestamp() : at;
     const args = [Buffer.from(holder, 'latin1'), numeral(wanted), numeral(leaseMs)];
-    const acquired = await this.#change(acquireSpec, args, deadlineMs);
+    const acquired = await this.#change(acquireSpec, args);
     try {
-      const kept = await this.#tellAll(acquired, deadlineMs);
+      const kept = await this.#tellAll(acquired);
       if (at !== 0) {
         if (kept > at) throw new ReplyError(historyGone(at, kept));
         return { id: acquired.id, at };
       }
-      const present = Math.max(kept, await this.#host.calls.latestTimestamp(deadlineMs));
-      const moved = await this.#change(moveSpec, [numeral(acquired.id), numeral(present)], deadlineMs);
+      const present = Math.max(kept, await this.#host.calls.latestTimestamp());
+      const moved = await this.#change(moveSpec, [numeral(acquired.id), numeral(present)]);
       if (moved.id === 0) throw new ReplyError(HOLD_LAPSED);
       // Changes that are requested after the answer must get a later timestamp.
-      await this.#host.calls.pass(present, deadlineMs);
+      await this.#host.calls.pass(present);
       return { id: acquired.id, at: present };
     } catch (error) {
-      this.#undo(acquired, deadlineMs);
+      this.#undo(acquired);
       throw error;
     }
   }
 
-  async renew(id: number, leaseMs: number, deadlineMs: number): Promise<boolean> {
-    return (await this.#change(renewSpec, [numeral(id), numeral(leaseMs)], deadlineMs)).id !== 0;
+  async renew(id: number, leaseMs: number): Promise<boolean> {
+    return (await this.#change(renewSpec, [numeral(id), numeral(leaseMs)])).id !== 0;
   }
 
   /** Partitions are informed later. */
-  async release(id: number, deadlineMs: number): Promise<boolean> {
-    return (await this.#change(releaseSpec, [numeral(id)], deadlineMs)).id !== 0;
+  async release(id: number): Promise<boolean> {
+    return (await this.#change(releaseSpec, [numeral(id)])).id !== 0;
   }
 
-  async list(deadlineMs: number): ReturnType<HoldsApi['list']> {
-    const reply = await this.#host.calls.call(METADATA_GROUP, listSpec, [], { deadlineMs });
+  async list(): ReturnType<HoldsApi['list']> {
+    const reply = await this.#host.calls.call(METADATA_GROUP, listSpec, []);
     return specsOf(reply).map(([id, holder, at, ttlMs]) => ({
       id: Number(id),
       holder: textOf(holder ?? null),
@@ -316,14 +312,13 @@ export class Holds implements HoldsApi {
    * Removes a new hold whose user was not told of it, unless the same holder has acquired the same timestamp since. If
    * this fails as well, the hold expires with its lease.
    */
-  #undo({ id, revision, expiresAtMs }: Changed, deadlineMs: number): void {
+  #undo({ id, revision, expiresAtMs }: Changed): void {
     if (id !== revision) return;
-    this.#change(releaseSpec, [numeral(id), numeral(expiresAtMs)], deadlineMs).catch(rethrowIfBug);
+    this.#change(releaseSpec, [numeral(id), numeral(expiresAtMs)]).catch(rethrowIfBug);
   }
 
-  async #change(command: DataCommand, args: readonly Buffer[], deadlineMs?: number): Promise<Changed> {
-    const options = deadlineMs === undefined ? {} : { deadlineMs };
-    const reply = await this.#host.calls.call(METADATA_GROUP, command, args, options);
+  async #change(command: DataCommand, args: readonly Buffer[]): Promise<Changed> {
+    const reply = await this.#host.calls.call(METADATA_GROUP, command, args);
     const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = specOf(reply).map(Number);
     return { id, at, revision, floor, expiresAtMs, passed };
   }
@@ -332,12 +327,12 @@ export class Holds implements HoldsApi {
    * Writes the holds into the log of every partition. Resolves with the timestamp from which on all versions are kept
    * everywhere.
    */
-  async #tellAll(held: Changed, deadlineMs: number): Promise<Timestamp> {
+  async #tellAll(held: Changed): Promise<Timestamp> {
     const wanted = held.at;
     const { groups } = this.#host.topology;
-    const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
+    const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held)));
     // A partition that was split off meanwhile may not know the hold.
-    if (groups !== this.#host.topology.groups) return this.#tellAll(held, deadlineMs);
+    if (groups !== this.#host.topology.groups) return this.#tellAll(held);
     // If the metadata group kept no history before, it begins with this change of the list, or with an earlier hold,
     // even one that was not acknowledged.
     const isLater = timestamps.some((timestamp) => timestamp > wanted);
@@ -348,10 +343,9 @@ export class Holds implements HoldsApi {
   async #tell(
     group: GroupId,
     { revision, floor }: { readonly revision: Timestamp; readonly floor: Timestamp },
-    deadlineMs?: number,
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
-    const reply = await this.#host.calls.call(group, holdSpec, args, deadlineMs === undefined ? {} : { deadlineMs });
+    const reply = await this.#host.calls.call(group, holdSpec, args);
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }

@@ -277,7 +277,6 @@ function buildComponents(
       runner: options.backupRunner ?? null,
       cluster: options.cluster,
       platform,
-      commandTimeoutMs: () => live.commandTimeoutMs,
       log: options.log,
     }),
     allowances,

@@ -25,7 +25,7 @@ function jobsOf({ cluster: { time }, node, target }: Awaited<ReturnType<typeof o
     return { result, stop };
   };
   const platform = { clock: time, timers: time };
-  return new BackupJobs({ runner, cluster: node, platform, commandTimeoutMs: () => 5_000, log: silentLogger });
+  return new BackupJobs({ runner, cluster: node, platform, log: silentLogger });
 }
 
 describe('a backup that a node makes', () => {

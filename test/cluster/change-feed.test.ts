@@ -18,7 +18,6 @@ class World {
   readonly feed = new ClusterChangeFeed({
     clock: this.time,
     timers: this.time,
-    commandTimeoutMs: () => 5_000,
     topology: { groups: GROUPS, groupOf: () => 1, groupOfSlot: () => 1 },
     subscriptions: {
       attach: (listener) => {

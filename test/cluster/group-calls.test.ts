@@ -68,15 +68,15 @@ describe('a call of a partition', () => {
 describe('a request to all partitions', () => {
   it('is answered with the latest of what they say', async () => {
     const calls = callsTo((group) => (group === 2 ? encoded(30) : group));
-    assert.deepEqual([await calls.latestTimestamp(1), await calls.historyFloor(1)], [30, 30]);
+    assert.deepEqual([await calls.latestTimestamp(), await calls.historyFloor()], [30, 30]);
   });
 
   it('fails if one of them does', async () => {
     const error = new ErrorReply('TRYAGAIN later');
     const calls = callsTo((group) => (group === 3 ? error : [group, 0, 0]));
     for (const ask of [
-      () => calls.latestTimestamp(1),
-      () => calls.historyFloor(1),
+      () => calls.latestTimestamp(),
+      () => calls.historyFloor(),
       () => calls.keyspaceCounts({ database: 0, deadlineMs: 1 }),
       () => calls.pass(5, 1),
     ]) {
@@ -109,7 +109,7 @@ describe('a request to all partitions', () => {
       if (payload === undefined) return group * 10;
       return passed.push(`${group}: ${decode(KEYS_AT, payload).at}`);
     });
-    assert.equal(await calls.timestamp(1), 30);
+    assert.equal(await calls.timestamp(), 30);
     assert.deepEqual(passed, ['1: 30', '2: 30', '3: 30']);
   });
 });

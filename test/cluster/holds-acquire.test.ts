@@ -56,7 +56,7 @@ describe('acquiring a hold', () => {
     cluster.told = () => {
       cluster.latest = 80;
     };
-    assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }, 9), { id: 55, at: 80 });
+    assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }), { id: 55, at: 80 });
     const told = ['latest', '0 %HOLD-ACQUIRE me 70 1000', '1 %HOLD 55 70 1000'];
     assert.deepEqual(cluster.asked, [...told, 'latest', '0 %HOLD-MOVE 55 80', 'pass 80']);
   });
@@ -66,14 +66,14 @@ describe('acquiring a hold', () => {
     cluster.latest = 70;
     cluster.answer = [55, 70, 55, 70];
     cluster.keptFrom = 90;
-    assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }, 9), { id: 55, at: 90 });
+    assert.deepEqual(await cluster.holds.acquire('me', { at: 0, leaseMs: 1_000 }), { id: 55, at: 90 });
   });
 
   it('of the past is given up if some partition keeps only what is later', async () => {
     const cluster = new Cluster();
     cluster.answer = [55, 40, 55, 40, 900];
     cluster.keptFrom = 41;
-    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE 40 /));
+    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }), refusal(/HISTORYGONE 40 /));
     assert.equal(cluster.asked.at(-1), '0 %HOLD-RELEASE 55 900', 'unless somebody has acquired it too since');
   });
 
@@ -83,9 +83,9 @@ describe('acquiring a hold', () => {
     // requested versions.
     cluster.answer = [55, 40, 55, 40, 900, 41];
     cluster.keptFrom = 40;
-    assert.deepEqual(await cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), { id: 55, at: 40 });
+    assert.deepEqual(await cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }), { id: 55, at: 40 });
     cluster.retentionMs = 0;
-    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE 40 .* 41;/));
+    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }), refusal(/HISTORYGONE 40 .* 41;/));
   });
 
   it('does not take away a hold that was there before', async () => {
@@ -93,7 +93,7 @@ describe('acquiring a hold', () => {
     // The id of a hold is the revision of the list that first contained it.
     cluster.answer = [31, 40, 55, 40];
     cluster.keptFrom = 41;
-    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }, 9), refusal(/HISTORYGONE/));
+    await assert.rejects(cluster.holds.acquire('me', { at: 40, leaseMs: 1_000 }), refusal(/HISTORYGONE/));
     assert.ok(!cluster.asked.some((one) => one.includes('RELEASE')));
   });
 });

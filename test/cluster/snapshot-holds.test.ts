@@ -20,12 +20,12 @@ describe('holds of snapshot transactions', () => {
         },
       },
     });
-    assert.deepEqual(await Promise.all([holds.keep(10_000, 0), holds.keep(9_000, 0)]), [100, 100]);
+    assert.deepEqual(await Promise.all([holds.keep(10_000), holds.keep(9_000)]), [100, 100]);
     await clock.pass(5_000);
-    assert.equal(await holds.keep(10_000, 0), 100, 'it lasts until 15,000');
+    assert.equal(await holds.keep(10_000), 100, 'it lasts until 15,000');
     await clock.pass(1);
-    assert.equal(await holds.keep(10_000, 0), 200);
-    assert.equal(await holds.keep(60_000, 0), 300);
+    assert.equal(await holds.keep(10_000), 200);
+    assert.equal(await holds.keep(60_000), 300);
     assert.deepEqual(leases, [17_500, 17_500, 72_500]);
   });
 
@@ -36,8 +36,8 @@ describe('holds of snapshot transactions', () => {
       holder: 'n1',
       holds: { acquire: () => (isRefused ? Promise.reject(new Error('late')) : Promise.resolve({ id: 1, at: 7 })) },
     });
-    await assert.rejects(holds.keep(1_000, 0), /late/);
+    await assert.rejects(holds.keep(1_000), /late/);
     isRefused = false;
-    assert.equal(await holds.keep(1_000, 0), 7);
+    assert.equal(await holds.keep(1_000), 7);
   });
 });

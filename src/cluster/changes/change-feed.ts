@@ -26,7 +26,6 @@ const SEARCH_MS = 1_000;
 export interface ChangeFeedHost {
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly commandTimeoutMs: () => number;
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOf' | 'groupOfSlot'>;
   readonly calls: Pick<GroupCalls, 'latestTimestamp' | 'close' | 'changes' | 'revisions'>;
   readonly subscriptions: Pick<KeyChanges, 'attach'> & ChangeLogHost['subscriptions'];
@@ -100,7 +99,7 @@ export class ClusterChangeFeed implements ChangeFeed {
   }
 
   async #mustBeOver(at: Timestamp): Promise<void> {
-    const now = await this.#host.calls.latestTimestamp(this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs());
+    const now = await this.#host.calls.latestTimestamp();
     if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
   }
 

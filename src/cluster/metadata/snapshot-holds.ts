@@ -32,12 +32,12 @@ export class SnapshotHolds {
   }
 
   /** Resolves with a timestamp from which on everything can be read for `keepMs` from now. Rejects with ReplyError. */
-  keep(keepMs: number, deadlineMs: number): Promise<Timestamp> {
+  keep(keepMs: number): Promise<Timestamp> {
     const nowMs = this.#clock.monotonicMs();
     if (this.#last !== null && this.#last.untilMs >= nowMs + keepMs) return this.#last.at;
     const lastsMs = keepMs + REUSE_MS;
     const leaseMs = Math.ceil(lastsMs * (1 + DRIFT)) + SLACK_MS;
-    const acquired = this.#holds.acquire(this.#holder, { at: 0, leaseMs }, deadlineMs).then(
+    const acquired = this.#holds.acquire(this.#holder, { at: 0, leaseMs }).then(
       ({ at }) => at,
       (error: unknown) => {
         if (this.#last === shared) this.#last = null;

@@ -234,9 +234,9 @@ export class ClusterNode implements Cluster {
     return this.#requests.unblock(work, how);
   }
 
-  async keptTimestamp(keepMs: number, deadlineMs: number): Promise<Timestamp> {
-    const from = await this.#components.snapshotHolds.keep(keepMs, deadlineMs);
-    return Math.max(from, await this.calls.timestamp(deadlineMs));
+  async keptTimestamp(keepMs: number): Promise<Timestamp> {
+    const from = await this.#components.snapshotHolds.keep(keepMs);
+    return Math.max(from, await this.calls.timestamp());
   }
 
   get historyReport(): HistoryReport {

@@ -103,7 +103,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
   const changes = new ClusterChanges({ node, groups: topology.groups, timers, messenger, routes, replicas });
   const calls = new GroupCalls({ clock, commandTimeoutMs, topology, routes, router });
   const { subscriptions } = changes;
-  const feed = new ClusterChangeFeed({ clock, timers, commandTimeoutMs, topology, calls, subscriptions });
+  const feed = new ClusterChangeFeed({ clock, timers, topology, calls, subscriptions });
   const transactions: Transactions = createTransactions({
     node,
     bootEpoch,

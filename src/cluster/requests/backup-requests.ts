@@ -31,23 +31,23 @@ export class BackupRequests implements Backups {
     this.#topology = topology;
   }
 
-  async timestamp(deadlineMs: number): Promise<Timestamp> {
-    const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, [], { deadlineMs }));
-    const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp(deadlineMs));
-    await this.#calls.pass(at, deadlineMs);
-    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encode(KEYS_AT, { at, keys: [] })], { deadlineMs }));
+  async timestamp(): Promise<Timestamp> {
+    const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, []));
+    const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp());
+    await this.#calls.pass(at);
+    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encode(KEYS_AT, { at, keys: [] })]));
     return at;
   }
 
-  async page(at: Timestamp, from: string, deadlineMs: number): ReturnType<Backups['page']> {
+  async page(at: Timestamp, from: string): ReturnType<Backups['page']> {
     const cursor = from === '0' ? { slot: 0, after: null } : cursorOf(from, BACKUP_CURSOR);
-    await this.#mustBePast(at, deadlineMs);
+    await this.#mustBePast(at);
     return this.#read(cursor.slot, backupPageSpec, { at, cursor });
   }
 
-  async changes(interval: Interval, from: string, deadlineMs: number): ReturnType<Backups['page']> {
+  async changes(interval: Interval, from: string): ReturnType<Backups['page']> {
     const cursor = from === '0' ? changeCursorAt(0) : cursorOf(from, CHANGE_CURSOR);
-    await this.#mustBePast(interval.upTo, deadlineMs);
+    await this.#mustBePast(interval.upTo);
     return this.#read(cursor.slot, backupChangesSpec, { ...interval, cursor });
   }
 
@@ -61,9 +61,9 @@ export class BackupRequests implements Backups {
   }
 
   /** Reading a future timestamp would push the clock of a partition there. */
-  async #mustBePast(at: Timestamp, deadlineMs: number): Promise<void> {
+  async #mustBePast(at: Timestamp): Promise<void> {
     if (at <= this.#reached) return;
-    const now = await this.#calls.latestTimestamp(deadlineMs);
+    const now = await this.#calls.latestTimestamp();
     if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
     this.#reached = now;
   }

@@ -1,5 +1,8 @@
 /**
  * Internal commands of this node to one partition or to all; each partition answers as of its own time.
+ *
+ * By default, each call has the whole command timeout. So an operation of several rounds, such as acquiring a hold, ends
+ * with an error only if one round makes no progress.
  */
 import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
@@ -76,7 +79,7 @@ export class GroupCalls {
   }
 
   /** Resolves with the answers of all partitions. Rejects with ReplyError if one answers with an error. */
-  async #each(command: DataCommand, args: readonly Buffer[], options: CallOptions): Promise<readonly Reply[]> {
+  async #each(command: DataCommand, args: readonly Buffer[], options: CallOptions = {}): Promise<readonly Reply[]> {
     const all = this.#host.topology.groups;
     const groups = options.groups ?? all;
     const replies = await Promise.all(groups.map((group) => this.call(group, command, args, options)));
@@ -106,15 +109,15 @@ export class GroupCalls {
    * Later requests must get a later timestamp everywhere, so partitions whose time is behind advance to this one,
    * durably.
    */
-  async timestamp(deadlineMs: number): Promise<Timestamp> {
-    const at = await this.latestTimestamp(deadlineMs);
-    await this.pass(at, deadlineMs);
+  async timestamp(): Promise<Timestamp> {
+    const at = await this.latestTimestamp();
+    await this.pass(at);
     return at;
   }
 
   /** Resolves when no partition will commit anything at or below the timestamp. */
-  async pass(at: Timestamp, deadlineMs: number): Promise<void> {
-    await this.#each(keysAtSpec, [encode(KEYS_AT, { at, keys: [] })], { deadlineMs });
+  async pass(at: Timestamp): Promise<void> {
+    await this.#each(keysAtSpec, [encode(KEYS_AT, { at, keys: [] })]);
   }
 
   /** See closeSpec. */
@@ -137,16 +140,16 @@ export class GroupCalls {
     return this.step(group, revisionsSpec, wanted, REVISION_VALUES);
   }
 
-  async latestTimestamp(deadlineMs: number): Promise<Timestamp> {
-    return Math.max(...(await this.#each(timestampSpec, [], { deadlineMs })).map(Number));
+  async latestTimestamp(): Promise<Timestamp> {
+    return Math.max(...(await this.#each(timestampSpec, [])).map(Number));
   }
 
   async highestTimestamp(): Promise<Timestamp> {
-    return Math.max(...(await this.#each(highestSpec, [Buffer.alloc(0)], {})).map(Number));
+    return Math.max(...(await this.#each(highestSpec, [Buffer.alloc(0)])).map(Number));
   }
 
-  async historyFloor(deadlineMs: number): Promise<Timestamp> {
-    return Math.max(...(await this.#each(floorSpec, [], { deadlineMs })).map(Number));
+  async historyFloor(): Promise<Timestamp> {
+    return Math.max(...(await this.#each(floorSpec, [])).map(Number));
   }
 }
 

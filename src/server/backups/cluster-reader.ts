@@ -11,15 +11,13 @@ export class ClusterReader {
   /** Size of the pages so far. */
   readBytes = 0;
   readonly #cluster: ReadCluster;
-  readonly #deadlineMs: () => number;
   /** Holds that the backup has acquired and not released. */
   readonly #holds = new Set<number>();
   readonly #pending = new Set<Promise<unknown>>();
   #isClosed = false;
 
-  constructor(cluster: ReadCluster, deadlineMs: () => number) {
+  constructor(cluster: ReadCluster) {
     this.#cluster = cluster;
-    this.#deadlineMs = deadlineMs;
   }
 
   async ask(argv: readonly string[]): Promise<ClusterAnswer> {
@@ -40,39 +38,38 @@ export class ClusterReader {
     this.#isClosed = true;
     // One of them may be acquiring a hold.
     await Promise.allSettled(this.#pending);
-    await Promise.allSettled([...this.#holds].map((id) => this.#cluster.holds.release(id, this.#deadlineMs())));
+    await Promise.allSettled([...this.#holds].map((id) => this.#cluster.holds.release(id)));
   }
 
   async #answer([command = '', subcommand = '', ...args]: readonly string[]): Promise<ClusterAnswer> {
     const { backups, holds } = this.#cluster;
-    const deadlineMs = this.#deadlineMs();
     const [first = '', second = ''] = args;
     const request = `${command} ${subcommand}`;
     switch (request) {
       case 'KAHUNA.BACKUP MOMENT':
-        return backups.timestamp(deadlineMs);
+        return backups.timestamp();
       case 'KAHUNA.BACKUP FORMAT':
         return backupFormatAt(this.#cluster.version);
       case 'KAHUNA.BACKUP PAGE': {
-        const { next, entries } = await backups.page(Number(first), second, deadlineMs);
+        const { next, entries } = await backups.page(Number(first), second);
         this.readBytes += entries.length;
         return [bytesOf(next), new Uint8Array(entries)];
       }
       case 'KAHUNA.HOLD ACQUIRE': {
-        const { id, at } = await holds.acquire(first, { at: Number(second), leaseMs: Number(args.at(-1)) }, deadlineMs);
+        const { id, at } = await holds.acquire(first, { at: Number(second), leaseMs: Number(args.at(-1)) });
         this.#holds.add(id);
         return [bytesOf('id'), id, bytesOf('timestamp'), at];
       }
       case 'KAHUNA.HOLD RENEW':
-        return Number(await holds.renew(Number(first), Number(args.at(-1)), deadlineMs));
+        return Number(await holds.renew(Number(first), Number(args.at(-1))));
       case 'KAHUNA.HOLD RELEASE': {
-        const wasHeld = await holds.release(Number(first), deadlineMs);
+        const wasHeld = await holds.release(Number(first));
         this.#holds.delete(Number(first));
         return Number(wasHeld);
       }
       default:
         assert(request === 'KAHUNA.HOLD LIST', `a backup does not send ${request}`);
-        return (await holds.list(deadlineMs)).map(({ id, holder, at }) => [
+        return (await holds.list()).map(({ id, holder, at }) => [
           ...[bytesOf('id'), id],
           ...[bytesOf('holder'), bytesOf(holder)],
           ...[bytesOf('timestamp'), at],

@@ -27,7 +27,6 @@ export interface BackupJobsOptions {
   readonly runner: BackupRunner | null;
   readonly cluster: ReadCluster;
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
-  readonly commandTimeoutMs: () => number;
   readonly log: Logger;
 }
 
@@ -83,7 +82,7 @@ export class BackupJobs {
 
   /** Resolves with the task's result, when the next job may begin. Rejects with ReplyError. */
   async run(target: string, wanted: BackupTask): Promise<unknown> {
-    const { runner, cluster, platform, commandTimeoutMs } = this.#options;
+    const { runner, cluster, platform } = this.#options;
     const { action } = wanted;
     const queue = action === 'list' ? 'list' : 'work';
     const other = this.#jobs.get(queue)?.report();
@@ -93,7 +92,7 @@ export class BackupJobs {
 
     const { clock } = platform;
     const [startedMs, startedWallMs] = [clock.monotonicMs(), Math.floor(clock.wallMs())];
-    const reader = new ClusterReader(cluster, () => clock.monotonicMs() + commandTimeoutMs());
+    const reader = new ClusterReader(cluster);
     const task = runner(wanted, (argv) => reader.ask(argv));
     const report = (error: string | null = null): JobReport => {
       const tookMs = Math.round(clock.monotonicMs() - startedMs);

@@ -61,6 +61,12 @@ describe('between distant nodes', () => {
     assert.ok(readFileSync('docs/reference/benchmarks.md', 'utf8').includes(rows.join('\n')), rows.join('\n'));
   });
 
+  it('a command of several rounds succeeds if each of them ends within the command timeout', async () => {
+    const { cluster, machine } = await startDistant({ roundTripMs: 150, settings: () => ({ 'command-timeout': 800 }) });
+    assert.ok((await cluster.timed(machine, ['KAHUNA.HOLD', 'ACQUIRE', 'me', 0, 'PX', 60_000])) > 800);
+    assert.ok((await cluster.timed(machine, ['KAHUNA.TX', 'BEGIN', 'SNAPSHOT'])) > 800);
+  });
+
   it('no lock or read waits for the round trip of an earlier one', async () => {
     const { cluster, machine } = await startDistant({ roundTripMs: 150 });
     const sent = [];

@@ -29,7 +29,7 @@ async function choose(session: Session, word: Buffer): Promise<Reply> {
   const at = parseInt64(word);
   if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);
   if (session.openTransaction !== null || session.watched.length > 0) return fail(AS_OF_BUSY);
-  const now = await session.context.cluster.calls.latestTimestamp(session.nowMs + session.commandTimeoutMs);
+  const now = await session.context.cluster.calls.latestTimestamp();
   if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
   session.setAsOf(at);
   return OK;

@@ -23,7 +23,7 @@ const timestamp = sessionCommand({
   summary: 'Returns the current timestamp of all keys, users, functions and scripts. Acquire a hold first.',
   complexity: 'O(N) where N is the number of partitions',
   args: [],
-  run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(session.nowMs + session.commandTimeoutMs),
+  run: (session): Promise<Reply> => session.context.cluster.backups.timestamp(),
 });
 
 const format = sessionCommand({
@@ -46,9 +46,8 @@ const page = sessionCommand({
   valueArguments: 'last',
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, argv, server);
-    const deadlineMs = session.nowMs + session.commandTimeoutMs;
     const at = timestampAt(argv, 2);
-    const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3), deadlineMs);
+    const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3));
     if (next === '0') server.backupJobs.readWallMs = msOfTimestamp(at);
     return [next, entries];
   },
@@ -65,8 +64,7 @@ const changes = sessionCommand({
     mustReadAllKeys(session, argv, server);
     const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
     if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
-    const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4), deadlineMs);
+    const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4));
     return [next, entries];
   },
 });

@@ -32,7 +32,7 @@ const time = sessionCommand({
   flags: ['noscript', 'fast'],
   args: [],
   isAfterEarlier: true,
-  run: (session) => session.context.cluster.calls.timestamp(session.nowMs + session.commandTimeoutMs),
+  run: (session) => session.context.cluster.calls.timestamp(),
 });
 
 const explain = sessionCommand({

@@ -7,7 +7,6 @@ import { parseInt64 } from '../../../values/integer.ts';
 import { textAt, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
-import type { Session } from '../../session/session.ts';
 import { helpCommand } from '../help.ts';
 
 const badHolder = (bytesMax: number): ErrorReply => new ErrorReply(`ERR a holder must have 1 to ${bytesMax} bytes`);
@@ -35,10 +34,9 @@ const acquire = sessionCommand({
     if (typeof at !== 'number' || at < 0) return fail(BAD_TIMESTAMP);
     const leaseMs = leaseAt(argv, 4);
     const { cluster } = session.context;
-    const deadlineMs = deadlineOf(session);
-    const now = at === 0 ? 0 : await cluster.calls.latestTimestamp(deadlineMs);
+    const now = at === 0 ? 0 : await cluster.calls.latestTimestamp();
     if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
-    const hold = await cluster.holds.acquire(holder, { at, leaseMs }, deadlineMs);
+    const hold = await cluster.holds.acquire(holder, { at, leaseMs });
     return new MapReply([
       ['id', hold.id],
       ['timestamp', hold.at],
@@ -55,7 +53,7 @@ const renew = sessionCommand({
   run: async (session, argv): Promise<Reply> => {
     const id = idAt(argv);
     const leaseMs = leaseAt(argv, 3);
-    return (await session.context.cluster.holds.renew(id, leaseMs, deadlineOf(session))) ? 1 : 0;
+    return (await session.context.cluster.holds.renew(id, leaseMs)) ? 1 : 0;
   },
 });
 
@@ -65,8 +63,7 @@ const release = sessionCommand({
   summary: 'Releases a hold. Returns 1, or 0 if it no longer exists.',
   complexity: 'O(1)',
   args: [integer('id')],
-  run: async (session, argv): Promise<Reply> =>
-    (await session.context.cluster.holds.release(idAt(argv), deadlineOf(session))) ? 1 : 0,
+  run: async (session, argv): Promise<Reply> => ((await session.context.cluster.holds.release(idAt(argv))) ? 1 : 0),
 });
 
 const list = sessionCommand({
@@ -76,7 +73,7 @@ const list = sessionCommand({
   complexity: 'O(N) where N is the number of holds',
   args: [],
   run: async (session): Promise<Reply> => {
-    const holds = await session.context.cluster.holds.list(deadlineOf(session));
+    const holds = await session.context.cluster.holds.list();
     return holds.map(
       ({ id, holder, at, ttlMs }) =>
         new MapReply([
@@ -95,7 +92,7 @@ const floor = sessionCommand({
   summary: 'Returns the oldest timestamp at which all keys can be read.',
   complexity: 'O(N) where N is the number of partitions',
   args: [],
-  run: (session): Promise<Reply> => session.context.cluster.calls.historyFloor(deadlineOf(session)),
+  run: (session): Promise<Reply> => session.context.cluster.calls.historyFloor(),
 });
 
 const help = helpCommand('KAHUNA.HOLD', { group: 'kahuna', since: '0.1.0' });
@@ -112,10 +109,6 @@ function leaseAt(argv: readonly Buffer[], at: number): number {
 function idAt(argv: readonly Buffer[]): number {
   const id = parseInt64(argv[2] ?? NOTHING);
   return typeof id === 'number' && id >= 1 ? id : fail(BAD_HOLD_ID);
-}
-
-function deadlineOf(session: Session): number {
-  return session.nowMs + session.commandTimeoutMs;
 }
 
 export const kahunaHoldsCommands = [

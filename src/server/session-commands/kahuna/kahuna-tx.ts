@@ -128,11 +128,8 @@ function open(session: Session, options: Options): Reply {
 /** Opens the transaction at the current timestamp, or at that of ASOF, which must be in the past. */
 async function openAtTimestamp(session: Session, options: Options): Promise<Reply> {
   const { cluster } = session.context;
-  const deadlineMs = session.nowMs + session.commandTimeoutMs;
   const isPresent = options.timestamp === 0;
-  const now = await (isPresent
-    ? cluster.keptTimestamp(options.timeoutMs, deadlineMs)
-    : cluster.calls.timestamp(deadlineMs));
+  const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs) : cluster.calls.timestamp());
   if (options.timestamp > now) return fail(futureTimestamp(Math.ceil((options.timestamp - now) / timestampFromMs(1))));
   if (session.isClosed) return null;
   return open(session, isPresent ? { ...options, timestamp: now } : options);
