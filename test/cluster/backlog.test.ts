@@ -1,4 +1,4 @@
-/** When a replica stops keeping and sending entries. test/node/absent-follower.slow.test.ts tests whole clusters. */
+/** When a leader stops sending kept entries. test/node/absent-follower.slow.test.ts tests whole clusters. */
 import assert from 'node:assert/strict';
 import { Backlog } from '../../src/cluster/snapshots/backlog.ts';
 import { Progress } from '../../src/raft/progress.ts';
@@ -40,21 +40,8 @@ async function startSending() {
   };
   void new Backlog(host, { to: 2, index: 0, term: null }).sendOnReturn().then(() => (sending.isOver = true));
   await time.until(() => sending.sentMs > 0);
-  return Object.assign(sending, { host, files });
+  return sending;
 }
-
-describe('a replica that does not lead', () => {
-  it('writes files for a connected member only while that is known to be behind', async () => {
-    const { host, files, time } = await startSending();
-    host.replica.core.followers = () => [];
-    host.replica.appliedIndex = 2;
-    await time.pass(1_000);
-    assert.equal(files.size, 1);
-    host.peers.lagOf = () => 'receiving the log';
-    await time.pass(1_000);
-    assert.equal(files.size, 2);
-  });
-});
 
 describe('a backlog gives way to a snapshot', () => {
   it('as soon as the follower proves to be new', async () => {

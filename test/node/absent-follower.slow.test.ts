@@ -12,12 +12,14 @@ describe('a node that was absent', () => {
   const fileCount = () => THREE.flatMap((name) => scene.cluster.machine(name).disk.names('/data/snapshots/1')).length;
   const leader = () => scene.replicaAt(scene.leadersOf(1)[0], 1);
 
-  beforeEach(async () => {
+  async function begin(latencyMs: number): Promise<void> {
     const values = { partitions: 1, 'command-timeout': 1_000, 'checkpoint-interval': 1_000 };
-    scene = await Scene.start({ members: THREE, latencyMs: 5, values: { ...values, 'log-memory-size': LOG_BYTES } });
+    scene = await Scene.start({ members: THREE, latencyMs, values: { ...values, 'log-memory-size': LOG_BYTES } });
     await scene.cluster.time.pass(5_000);
     scene.client = await scene.cluster.client('n2');
-  });
+  }
+
+  beforeEach(() => begin(5));
 
   async function miss(name: string, logs: number, keyCount = Infinity): Promise<void> {
     await scene.stop(name);
@@ -92,6 +94,17 @@ describe('a node that was absent', () => {
     const beganMs = scene.cluster.time.monotonicMs();
     assert.equal(await comeBack('n3'), 1);
     assert.ok(caughtUpMs - beganMs < 5_000);
+  });
+
+  it('keeps no entries for the members to which it is still connecting', async () => {
+    await scene.close();
+    await begin(80);
+    for (let i = 0; i < 32; i++) await scene.ask(`SET k${i} ${VALUE}`);
+    await scene.stop('n3');
+    await scene.start('n3');
+    await scene.cluster.time.pass(4_000);
+    assert.equal(scene.replicaAt('n3', 1).window.keptInBacklog.size, 0);
+    await scene.close();
   });
 
   it('gets a snapshot if it has lost its disk', async () => {

@@ -121,13 +121,6 @@ export class Backlog {
     return followerOf(replica, this.#to);
   }
 
-  /** After a start, all other members seem absent until they have connected, although they lack nothing. */
-  #mayBeBehind(): boolean {
-    const { replica, peers } = this.#host;
-    if (this.#follower() !== undefined || !isPresent(replica, this.#to, peers)) return true;
-    return peers.lagOf(replica.group, this.#to) === 'receiving the log';
-  }
-
   // -------------------------------------------------------------------------------------------------------------
   // Keeping
 
@@ -176,7 +169,7 @@ export class Backlog {
     const { keepBytes } = window;
     if (!this.#isWanted()) return [];
     this.#keptUpTo(this.#follower()?.match ?? 0);
-    if (!window.isLong || !this.#mayBeBehind()) return [];
+    if (!window.isLong) return [];
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = this.#keptIndex + 1; index <= appliedIndex && bytes < BATCH_BYTES_MAX; index++) {
@@ -204,7 +197,7 @@ export class Backlog {
 
   /** Keeps entries while the follower is absent. Resolves when this node or another leader has sent them, or cannot. */
   async sendOnReturn(): Promise<void> {
-    const { platform, replica } = this.#host;
+    const { platform, replica, peers } = this.#host;
     this.replacesSnapshot = true;
     this.#keptUpTo(this.#keptIndex);
     for (let neededMs = platform.clock.monotonicMs(); this.#isWanted(); await sleep(platform, KEEP_LOOK_MS)) {
@@ -213,7 +206,8 @@ export class Backlog {
       // The backlog goes on if the follower has left again, or if the term has changed.
       if (follower !== undefined && follower === this.#follower()) return;
       const nowMs = platform.clock.monotonicMs();
-      if (this.#mayBeBehind()) neededMs = nowMs;
+      const isBehind = follower !== undefined || peers.lagOf(replica.group, this.#to) === 'receiving the log';
+      if (isBehind || !isPresent(replica, this.#to, peers)) neededMs = nowMs;
       else if (nowMs - neededMs > GRACE_MS) return;
       if (replica.disks?.space.isTight === true) this.#giveUp('the disk is near its reserve');
     }

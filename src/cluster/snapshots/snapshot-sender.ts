@@ -61,6 +61,8 @@ const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const STREAMS_MAX = 16;
 /** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */
 const LARGE_BYTES = 4 * BYTES_PER_MESSAGE;
+/** A node that has just started takes no member for absent, or it would copy all that it receives to files for each. */
+const CONNECTING_MS = 2_000;
 
 export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {
   readonly platform: Platform;
@@ -91,6 +93,7 @@ export class SnapshotSender {
   readonly #tokens: TokenBucket;
   /** Keyed like `#sending`: the members for whose present absence a backlog was begun. */
   #absent = new Set<string>();
+  #firstLookMs: number | null = null;
   #isClosed = false;
 
   constructor(options: SnapshotSenderOptions) {
@@ -105,6 +108,9 @@ export class SnapshotSender {
 
   /** Begins backlogs for the absent members of logs that may soon drop entries. Any replica may lead later. */
   keepForAbsent(replicas: Iterable<Replica>): void {
+    const nowMs = this.#options.platform.clock.monotonicMs();
+    this.#firstLookMs ??= nowMs;
+    if (nowMs - this.#firstLookMs < CONNECTING_MS) return;
     const before = this.#absent;
     this.#absent = new Set();
     for (const replica of replicas) {
