@@ -8,6 +8,8 @@
  * Constants are shared, immutable replies: returning one allocates nothing. Functions build a text from the client's
  * input; that part is cut as Redis cuts it, and the encoder replaces CR and LF.
  */
+import { timestampFromMs } from '../base/hlc.ts';
+import type { Timestamp } from '../base/ids.ts';
 import { ErrorReply, ReplyError } from './reply.ts';
 
 /** Ends the command with an error reply: `fail(SYNTAX_ERROR)`. */
@@ -223,4 +225,8 @@ function cutBytes(bytes: Uint8Array | undefined, length: number): string {
   if (bytes === undefined) return '';
   const cut = bytes.byteLength > length ? bytes.subarray(0, length) : bytes;
   return cString(Buffer.from(cut.buffer, cut.byteOffset, cut.byteLength).toString('latin1'));
+}
+
+export function mustNotBeFuture(at: Timestamp, now: Timestamp): void {
+  if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
 }

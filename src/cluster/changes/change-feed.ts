@@ -5,11 +5,10 @@
  *
  * The node listens to the changes of all partitions only while somebody asks.
  */
-import { timestampFromMs } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
-import { databaseSwapped, fail, futureTimestamp, tryAgain } from '../../resp/errors.ts';
+import { databaseSwapped, fail, mustNotBeFuture, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -100,7 +99,7 @@ export class ClusterChangeFeed implements ChangeFeed {
 
   async #mustBeOver(at: Timestamp): Promise<void> {
     const now = await this.#host.calls.latestTimestamp();
-    if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+    mustNotBeFuture(at, now);
   }
 
   /** Null if the search takes longer than the request waits. */

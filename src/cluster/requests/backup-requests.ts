@@ -1,7 +1,6 @@
 /** Reads and loads backups at the leaders. The metadata group counts as one more slot, behind all others. */
 import type { Pacer } from '../../base/pacer.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { timestampFromMs } from '../../base/hlc.ts';
 import { type GroupId, METADATA_GROUP, type Slot, type Timestamp } from '../../base/ids.ts';
 import { decode, encode, type Schema } from '../../base/schema.ts';
 import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partition/evaluate/past/backup-specs.ts';
@@ -10,7 +9,7 @@ import type { Step } from '../../partition/evaluate/steps/transaction-steps.ts';
 import { CHANGE_CURSOR, changeCursorAt, type Interval } from '../../partition/records/backup/change-cursor.ts';
 import { BACKUP_CURSOR, BACKUP_PAGE } from '../../partition/records/backup/cursor.ts';
 import { KEYS_AT } from '../../partition/records/past/as-of-codec.ts';
-import { fail, futureTimestamp, INVALID_CURSOR } from '../../resp/errors.ts';
+import { fail, mustNotBeFuture, INVALID_CURSOR } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { Backups } from '../api.ts';
@@ -64,7 +63,7 @@ export class BackupRequests implements Backups {
   async #mustBePast(at: Timestamp): Promise<void> {
     if (at <= this.#reached) return;
     const now = await this.#calls.latestTimestamp();
-    if (at > now) fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+    mustNotBeFuture(at, now);
     this.#reached = now;
   }
 

@@ -1,7 +1,6 @@
 /** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/past/as-of-reads.ts). */
-import { timestampFromMs } from '../../../base/hlc.ts';
 import { integer, oneOf, token } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY } from '../../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, mustNotBeFuture, AS_OF_BUSY } from '../../../resp/errors.ts';
 import { OK, type Reply } from '../../../resp/reply.ts';
 import { parseInt64 } from '../../../values/integer.ts';
 import { upperAt } from '../../arguments.ts';
@@ -30,7 +29,7 @@ async function choose(session: Session, word: Buffer): Promise<Reply> {
   if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);
   if (session.openTransaction !== null || session.watched.length > 0) return fail(AS_OF_BUSY);
   const now = await session.context.cluster.calls.latestTimestamp();
-  if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+  mustNotBeFuture(at, now);
   session.setAsOf(at);
   return OK;
 }

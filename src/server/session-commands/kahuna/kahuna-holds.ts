@@ -1,7 +1,6 @@
 /** KAHUNA.HOLD: keeps a timestamp readable for as long as the client renews a lease. */
-import { timestampFromMs } from '../../../base/hlc.ts';
 import { after, integer, text } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, futureTimestamp, SYNTAX_ERROR } from '../../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, mustNotBeFuture, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../../resp/reply.ts';
 import { parseInt64 } from '../../../values/integer.ts';
 import { textAt, upperAt } from '../../arguments.ts';
@@ -35,7 +34,7 @@ const acquire = sessionCommand({
     const leaseMs = leaseAt(argv, 4);
     const { cluster } = session.context;
     const now = at === 0 ? 0 : await cluster.calls.latestTimestamp();
-    if (at > now) return fail(futureTimestamp(Math.ceil((at - now) / timestampFromMs(1))));
+    mustNotBeFuture(at, now);
     const hold = await cluster.holds.acquire(holder, { at, leaseMs });
     return new MapReply([
       ['id', hold.id],

@@ -1,8 +1,7 @@
 /** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive/interactive.ts). */
-import { timestampFromMs } from '../../../base/hlc.ts';
 import type { OpenTransaction } from '../../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, futureTimestamp, AS_OF_BUSY, SYNTAX_ERROR } from '../../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, mustNotBeFuture, AS_OF_BUSY, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, type Reply } from '../../../resp/reply.ts';
 import { parseInt64 } from '../../../values/integer.ts';
 import { upperAt } from '../../arguments.ts';
@@ -130,7 +129,7 @@ async function openAtTimestamp(session: Session, options: Options): Promise<Repl
   const { cluster } = session.context;
   const isPresent = options.timestamp === 0;
   const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs) : cluster.calls.timestamp());
-  if (options.timestamp > now) return fail(futureTimestamp(Math.ceil((options.timestamp - now) / timestampFromMs(1))));
+  mustNotBeFuture(options.timestamp, now);
   if (session.isClosed) return null;
   return open(session, isPresent ? { ...options, timestamp: now } : options);
 }
