@@ -60,7 +60,7 @@ import type { LiveTopology } from './topology.ts';
 const TOO_MANY_HOLDS = new ErrorReply(
   'OOM the cluster has reached its limit of holds; release some, or let their leases expire',
 );
-const HOLD_LAPSED = new ErrorReply('TRYAGAIN the lease was over before the hold was in effect; nothing is held');
+export const HOLD_LAPSED = new ErrorReply('TRYAGAIN the lease was over before the hold was in effect; nothing is held');
 
 const NAMESPACE = 1;
 const KEY = 'holds';
@@ -229,9 +229,10 @@ export interface HoldsHost {
   retentionMs(): number;
   /** See GroupCalls. */
   readonly calls: {
-    call(group: GroupId, spec: DataCommand, args: readonly Buffer[]): Promise<Reply>;
+    call(group: GroupId, spec: DataCommand, args: readonly Buffer[], options?: { deadlineMs: number }): Promise<Reply>;
     latestTimestamp(): Promise<Timestamp>;
     pass(at: Timestamp): Promise<void>;
+    newDeadlineMs(): number;
   };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** Reads the records of the metadata group on this node. */
@@ -327,12 +328,12 @@ export class Holds implements HoldsApi {
    * Writes the holds into the log of every partition. Resolves with the timestamp from which on all versions are kept
    * everywhere.
    */
-  async #tellAll(held: Changed): Promise<Timestamp> {
+  async #tellAll(held: Changed, deadlineMs = this.#host.calls.newDeadlineMs()): Promise<Timestamp> {
     const wanted = held.at;
     const { groups } = this.#host.topology;
-    const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held)));
+    const timestamps = await Promise.all(groups.map((group) => this.#tell(group, held, deadlineMs)));
     // A partition that was split off meanwhile may not know the hold.
-    if (groups !== this.#host.topology.groups) return this.#tellAll(held);
+    if (groups !== this.#host.topology.groups) return this.#tellAll(held, deadlineMs);
     // If the metadata group kept no history before, it begins with this change of the list, or with an earlier hold,
     // even one that was not acknowledged.
     const isLater = timestamps.some((timestamp) => timestamp > wanted);
@@ -343,9 +344,10 @@ export class Holds implements HoldsApi {
   async #tell(
     group: GroupId,
     { revision, floor }: { readonly revision: Timestamp; readonly floor: Timestamp },
+    deadlineMs = this.#host.calls.newDeadlineMs(),
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
-    const reply = await this.#host.calls.call(group, holdSpec, args);
+    const reply = await this.#host.calls.call(group, holdSpec, args, { deadlineMs });
     if (reply instanceof ErrorReply) throw new ReplyError(reply);
     return Number(reply);
   }

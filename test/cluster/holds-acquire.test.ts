@@ -26,6 +26,7 @@ class Cluster {
     topology: { groups: [1] },
     retentionMs: () => this.retentionMs,
     calls: {
+      newDeadlineMs: () => 0,
       call: (group, { name }, args): Promise<Reply> => {
         this.asked.push(`${group} ${name} ${args.map(String).join(' ')}`);
         if (group !== 0) this.told();

@@ -5,6 +5,8 @@ import { strict as assert } from 'node:assert';
 import { SnapshotHolds } from '../../src/cluster/metadata/snapshot-holds.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
+const earlier = () => Promise.resolve(1);
+
 describe('holds of snapshot transactions', () => {
   it('are shared by those that begin soon after each other, if they last long enough', async () => {
     const clock = new VirtualTime();
@@ -20,13 +22,25 @@ describe('holds of snapshot transactions', () => {
         },
       },
     });
-    assert.deepEqual(await Promise.all([holds.keep(10_000), holds.keep(9_000)]), [100, 100]);
+    assert.deepEqual(await Promise.all([holds.keep(10_000, earlier), holds.keep(9_000, earlier)]), [100, 100]);
     await clock.pass(5_000);
-    assert.equal(await holds.keep(10_000), 100, 'it lasts until 15,000');
+    assert.equal(await holds.keep(10_000, earlier), 100, 'it lasts until 15,000');
     await clock.pass(1);
-    assert.equal(await holds.keep(10_000), 200);
-    assert.equal(await holds.keep(60_000), 300);
+    assert.equal(await holds.keep(10_000, earlier), 200);
+    assert.equal(await holds.keep(60_000, earlier), 300);
     assert.deepEqual(leases, [17_500, 17_500, 72_500]);
+  });
+
+  it('are renewed if a slow start has left too little of their lease, unless that has ended', async () => {
+    const clock = new VirtualTime();
+    const renewals = [];
+    const renew = (...args) => Promise.resolve(renewals.push(args) === 1);
+    const acquire = () => Promise.resolve({ id: 1, at: 7 });
+    const holds = new SnapshotHolds({ clock, holder: 'n1', holds: { acquire, renew } });
+    const slowly = () => clock.pass(6_000).then(() => 9);
+    assert.equal(await holds.keep(10_000, slowly), 9);
+    assert.deepEqual(renewals, [[1, 17_500]]);
+    await assert.rejects(holds.keep(10_000, slowly), ({ reply }) => reply.text.startsWith('TRYAGAIN'));
   });
 
   it('that could not be had are asked for again', async () => {
@@ -36,8 +50,8 @@ describe('holds of snapshot transactions', () => {
       holder: 'n1',
       holds: { acquire: () => (isRefused ? Promise.reject(new Error('late')) : Promise.resolve({ id: 1, at: 7 })) },
     });
-    await assert.rejects(holds.keep(1_000), /late/);
+    await assert.rejects(holds.keep(1_000, earlier), /late/);
     isRefused = false;
-    assert.equal(await holds.keep(1_000), 7);
+    assert.equal(await holds.keep(1_000, earlier), 7);
   });
 });

@@ -5,7 +5,8 @@
  */
 import type { Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
-import type { HoldsApi } from '../holds.ts';
+import { fail } from '../../resp/errors.ts';
+import { HOLD_LAPSED, type HoldsApi } from '../holds.ts';
 
 /** Further transactions may share a hold for this time after it was requested, in ms. */
 const REUSE_MS = 5_000;
@@ -15,37 +16,45 @@ const SLACK_MS = 1_000;
 
 interface SharedHold {
   readonly untilMs: number;
-  readonly at: Promise<Timestamp>;
+  readonly leaseMs: number;
+  readonly acquired: ReturnType<HoldsApi['acquire']>;
 }
 
 export class SnapshotHolds {
   readonly #clock: Clock;
-  readonly #holds: Pick<HoldsApi, 'acquire'>;
+  readonly #holds: Pick<HoldsApi, 'acquire' | 'renew'>;
   readonly #holder: string;
   #last: SharedHold | null = null;
 
   /** `holder`: the name that KAHUNA.HOLD LIST shows. */
-  constructor({ clock, holds, holder }: { clock: Clock; holds: Pick<HoldsApi, 'acquire'>; holder: string }) {
+  constructor({ clock, holds, holder }: { clock: Clock; holds: Pick<HoldsApi, 'acquire' | 'renew'>; holder: string }) {
     this.#clock = clock;
     this.#holds = holds;
     this.#holder = holder;
   }
 
-  /** Resolves with a timestamp from which on everything can be read for `keepMs` from now. Rejects with ReplyError. */
-  keep(keepMs: number): Promise<Timestamp> {
+  /** Resolves with a current timestamp that can be read for `keepMs` from then on. Rejects with ReplyError. */
+  async keep(keepMs: number, currentTimestamp: () => Promise<Timestamp>): Promise<Timestamp> {
+    const { acquired, untilMs, leaseMs } = this.#holdFor(keepMs);
+    const { id, at } = await acquired;
+    const current = await currentTimestamp();
+    // In a slow cluster, these steps have used up a part of the lease that the transaction needs.
+    const isTooShort = untilMs < this.#clock.monotonicMs() + keepMs;
+    if (isTooShort && !(await this.#holds.renew(id, leaseMs))) fail(HOLD_LAPSED);
+    return Math.max(at, current);
+  }
+
+  #holdFor(keepMs: number): SharedHold {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#last !== null && this.#last.untilMs >= nowMs + keepMs) return this.#last.at;
+    if (this.#last !== null && this.#last.untilMs >= nowMs + keepMs) return this.#last;
     const lastsMs = keepMs + REUSE_MS;
     const leaseMs = Math.ceil(lastsMs * (1 + DRIFT)) + SLACK_MS;
-    const acquired = this.#holds.acquire(this.#holder, { at: 0, leaseMs }).then(
-      ({ at }) => at,
-      (error: unknown) => {
-        if (this.#last === shared) this.#last = null;
-        throw error;
-      },
-    );
-    const shared: SharedHold = { untilMs: nowMs + lastsMs, at: acquired };
+    const acquired = this.#holds.acquire(this.#holder, { at: 0, leaseMs }).catch((error: unknown) => {
+      if (this.#last === shared) this.#last = null;
+      throw error;
+    });
+    const shared: SharedHold = { untilMs: nowMs + lastsMs, leaseMs, acquired };
     this.#last = shared;
-    return acquired;
+    return shared;
   }
 }

@@ -234,9 +234,8 @@ export class ClusterNode implements Cluster {
     return this.#requests.unblock(work, how);
   }
 
-  async keptTimestamp(keepMs: number): Promise<Timestamp> {
-    const from = await this.#components.snapshotHolds.keep(keepMs);
-    return Math.max(from, await this.calls.timestamp());
+  keptTimestamp(keepMs: number): Promise<Timestamp> {
+    return this.#components.snapshotHolds.keep(keepMs, () => this.calls.timestamp());
   }
 
   get historyReport(): HistoryReport {

@@ -59,9 +59,12 @@ export class GroupCalls {
     this.#host = host;
   }
 
+  newDeadlineMs(): number {
+    return this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs();
+  }
+
   /** Resolves with the answer, which may be an error reply. */
   call(group: GroupId, command: DataCommand, args: readonly Buffer[], options: CallOptions = {}): Promise<Reply> {
-    const { clock, commandTimeoutMs } = this.#host;
     return new Promise<Reply>((resolve) => {
       this.#host.router.submitToGroup(group, {
         call: { command, argv: [Buffer.from(command.name), ...args], database: options.database ?? 0 },
@@ -69,7 +72,7 @@ export class GroupCalls {
         isPart: true,
         protocol: 3,
         isNoTouch: true,
-        deadlineMs: options.deadlineMs ?? clock.monotonicMs() + commandTimeoutMs(),
+        deadlineMs: options.deadlineMs ?? this.newDeadlineMs(),
         mark: options.mark ?? new WriteMark(),
         complete: (reply) => {
           resolve(decodedReply(reply));
@@ -79,7 +82,8 @@ export class GroupCalls {
   }
 
   /** Resolves with the answers of all partitions. Rejects with ReplyError if one answers with an error. */
-  async #each(command: DataCommand, args: readonly Buffer[], options: CallOptions = {}): Promise<readonly Reply[]> {
+  async #each(command: DataCommand, args: readonly Buffer[], given: CallOptions = {}): Promise<readonly Reply[]> {
+    const options = { deadlineMs: this.newDeadlineMs(), ...given };
     const all = this.#host.topology.groups;
     const groups = options.groups ?? all;
     const replies = await Promise.all(groups.map((group) => this.call(group, command, args, options)));

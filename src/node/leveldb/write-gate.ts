@@ -3,7 +3,7 @@
  *
  * A view is created in an instant at which no write is in flight. If some are, it waits for them, and later writes wait
  * for the view. So a view shows all writes that were complete when it was asked for, perhaps those that were in flight,
- * and none that was started later. Writes run in parallel as long as nobody asks for a view.
+ * and none that was started later. Up to two writes run in parallel as long as nobody asks for a view.
  */
 
 /**

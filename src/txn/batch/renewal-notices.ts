@@ -90,7 +90,7 @@ export class RenewalNotices {
     else this.#unanswered.delete(group);
   }
 
-  /** The oldest requests come first. So do the keys that a request has declared. */
+  /** The oldest requests come first. Within a request, its declared keys come first. */
   #slowKeys(): readonly NoticedKey[] {
     const nowMs = this.#tools.host.clock.monotonicMs();
     const listed: NoticedKey[] = [];
