@@ -30,7 +30,6 @@ import { readVersion } from '../node/version.ts';
 import { warmUp } from '../node/warm-up/warm-up.ts';
 import { interruptibly, onSignal } from './server-thread.ts';
 import { withBoundedClock } from '../node/platform/bounded-clock.ts';
-import { optimizeEarly } from '../node/early-optimization.ts';
 
 /** `isEmbedded`: a test waits for the node, and may never run a script or take a lock, so it prepares for neither. */
 export async function runServer({ isEmbedded }: { readonly isEmbedded: boolean }): Promise<void> {
@@ -159,7 +158,6 @@ async function serve(request: StartRequest & { readonly kind: 'start' }, isEmbed
         const hasLogin = ready.server.context.users.all().some(({ rules }) => rules.isOn && rules.passwords.length > 0);
         logger.info(consoleLine(settings.values, isNpmStart ? 'npm start --' : 'kahuna-server', hasLogin));
       }
-      optimizeEarly();
       if (isEmbedded || isClosing) return;
       void warmUp({ platform, version, facts }, ready.cluster.nodes().length === 1, logger);
     });
