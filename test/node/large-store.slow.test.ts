@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { Level } from 'level';
+import { waitFor } from '../../compat/harness/wait.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
 import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
@@ -19,6 +20,11 @@ const CACHE_BYTES = 16 * 1024;
 const keyOf = (i: number) => Buffer.of(i % 256, i >> 8, i >> 16);
 /** The scan of a filter reaches these keys last. */
 const ABSENT = Array.from({ length: 100 }, (_, i) => Buffer.from(`\xfe absent ${i}`, 'latin1'));
+
+const descriptorCount = (path: string) =>
+  readdirSync('/proc/self/fd')
+    .map((fd) => `/proc/self/fd/${fd}`)
+    .filter((link) => existsSync(link) && readlinkSync(link).startsWith(path)).length;
 
 describe('a store that exceeds its cache', () => {
   let directory: string;
@@ -131,13 +137,18 @@ describe('a store that exceeds its cache', () => {
     await other.close();
   });
 
+  it('holds its first write-ahead file before LevelDB removes it', async function () {
+    if (!existsSync('/proc/self/fd')) this.skip();
+    const name = readdirSync(directory).find((one) => one.endsWith('.log'));
+    await add(40);
+    const isHeld = () => descriptorCount(join(directory, name)) === 2;
+    await waitFor({ what: 'a second descriptor', timeoutMs: 10_000, everyMs: 20 }, isHeld);
+  });
+
   it('frees a removed table only after its removal has returned', async function () {
     if (!existsSync('/proc/self/fd')) this.skip();
     const path = join(directory, '999999.ldb');
-    const isOpen = () =>
-      readdirSync('/proc/self/fd')
-        .map((fd) => `/proc/self/fd/${fd}`)
-        .some((link) => existsSync(link) && readlinkSync(link).startsWith(path));
+    const isOpen = () => descriptorCount(path) > 0;
     const files = new HeldFiles(directory, 1);
     writeFileSync(path, 'table');
     await files.look();

@@ -153,6 +153,7 @@ class LevelStore implements KeyValueStore {
   #heldFiles: HeldFiles | null = null;
   #filter: KeyFilter | null = null;
   #levelZeroFiles = 0;
+  #writtenBytes = 0;
   #isClosing = false;
 
   constructor(database: Database, options: PlatformStoreOptions) {
@@ -182,14 +183,18 @@ class LevelStore implements KeyValueStore {
     return this.#readers?.isReady === true;
   }
 
-  /** While all tables fit into the cache, reads and removals of files are too short to need these measures. */
+  /** While all tables fit into the cache, reads are too short to need these measures. */
   async adaptToSize(): Promise<void> {
     const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
     const threadCount = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
     this.#readers ??= new ReaderThreads({ script, directory, log, threadCount });
-    this.#heldFiles ??= new HeldFiles(directory, storeFilesWithin(readDescriptorsMax()));
+    this.#holdFiles();
     if (this.#filter?.needsRebuild !== false) this.#filter = new KeyFilter(this, cacheBytes * FILTER_SHARE);
+  }
+
+  #holdFiles(): void {
+    this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax()));
   }
 
   get writeRateMax(): number {
@@ -207,6 +212,9 @@ class LevelStore implements KeyValueStore {
     if (filter !== this.#filter) this.#filter?.scan();
     this.#writeBehind.written(bytes);
     if (this.#isClosing) return;
+    this.#writtenBytes += bytes;
+    // Even a small store removes a write-ahead file when its buffer is full.
+    if (2 * this.#writtenBytes > (this.#options.writeBufferBytes ?? WRITE_BUFFER_BYTES)) this.#holdFiles();
     const before = this.#levelZeroFiles;
     this.#levelZeroFiles = levelZeroFiles(this.#database);
     if (this.#levelZeroFiles !== before) void this.adaptToSize();
