@@ -11,7 +11,7 @@ import { OpenLoop } from './latency/open-loop.ts';
 import { output } from './load.ts';
 import { durationMs, withServers } from './trial.ts';
 
-/** The last flag is set ten seconds after the start. */
+/** The nodes warm up after their start. */
 const SETTLE_MS = 11_000;
 
 const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory } = readOptions(

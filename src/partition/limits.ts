@@ -137,8 +137,8 @@ export const BYTES_PER_TOMBSTONE = 8_192;
 export const PACKED_PER_EVALUATION = 256;
 export const PACKED_PER_TICK = 8_192;
 /**
- * The resident keys that unloading visits at once. If all keys were used recently, as in a bulk load, it must visit them
- * all before it frees any. That would delay locks by half a second at the urgent rate (bench: compat/bench/growth).
+ * The resident keys that unloading visits at once. In a bulk load all keys were used recently, so it visits them all
+ * before it frees any. At the urgent rate, that would delay locks by half a second (bench: compat/bench/growth).
  */
 export const UNLOAD_STEPS = { usual: 2_000, urgent: 20_000 };
 /**

@@ -38,7 +38,9 @@ describe('holds of snapshot transactions', () => {
     const acquire = () => Promise.resolve({ id: 1, at: 7 });
     const holds = new SnapshotHolds({ clock, holder: 'n1', holds: { acquire, renew } });
     const slowly = () => clock.pass(6_000).then(() => 9);
-    assert.equal(await holds.keep(10_000, slowly), 9);
+    let late;
+    const begin = () => holds.keep(10_000, () => (late ??= slowly()));
+    assert.deepEqual(await Promise.all([begin(), begin()]), [9, 9]);
     assert.deepEqual(renewals, [[1, 17_500]]);
     await assert.rejects(holds.keep(10_000, slowly), ({ reply }) => reply.text.startsWith('TRYAGAIN'));
   });

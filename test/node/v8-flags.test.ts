@@ -6,7 +6,7 @@ import { kahunaServer } from '../../compat/harness/kahuna.ts';
 import { READY_AS_IN_REDIS } from '../../src/node/logging/ready-line.ts';
 import { useFolder } from '../embed/host.ts';
 
-describe('the V8 flags of the heap and the warm-up', () => {
+describe('the V8 flags of the heap', () => {
   const folder = useFolder();
 
   it('are known to this version of Node.js', async () => {
@@ -16,7 +16,6 @@ describe('the V8 flags of the heap and the warm-up', () => {
     let log = '';
     child.stdout.on('data', (text) => {
       log += text;
-      // The warm-up begins in the tick that logs this line.
       if (log.includes(READY_AS_IN_REDIS) && !child.killed) child.kill();
     });
     assert.equal((await running).stderr, '');

@@ -18,6 +18,8 @@ interface SharedHold {
   readonly untilMs: number;
   readonly leaseMs: number;
   readonly acquired: ReturnType<HoldsApi['acquire']>;
+  /** The renewal in flight, which transactions share too. */
+  renewal?: Promise<boolean> | null;
 }
 
 export class SnapshotHolds {
@@ -33,14 +35,18 @@ export class SnapshotHolds {
     this.#holder = holder;
   }
 
-  /** Resolves with a current timestamp that can be read for `keepMs` from then on. Rejects with ReplyError. */
+  /** Resolves with a current timestamp that stays readable for another `keepMs`. Rejects with ReplyError. */
   async keep(keepMs: number, currentTimestamp: () => Promise<Timestamp>): Promise<Timestamp> {
-    const { acquired, untilMs, leaseMs } = this.#holdFor(keepMs);
-    const { id, at } = await acquired;
+    const shared = this.#holdFor(keepMs);
+    const { id, at } = await shared.acquired;
     const current = await currentTimestamp();
-    // In a slow cluster, these steps have used up a part of the lease that the transaction needs.
-    const isTooShort = untilMs < this.#clock.monotonicMs() + keepMs;
-    if (isTooShort && !(await this.#holds.renew(id, leaseMs))) fail(HOLD_LAPSED);
+    // These steps may have used up a part of the lease that the transaction needs.
+    if (shared.untilMs < this.#clock.monotonicMs() + keepMs) {
+      shared.renewal ??= this.#holds.renew(id, shared.leaseMs).finally(() => {
+        shared.renewal = null;
+      });
+      if (!(await shared.renewal)) fail(HOLD_LAPSED);
+    }
     return Math.max(at, current);
   }
 

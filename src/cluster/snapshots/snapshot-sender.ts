@@ -61,7 +61,7 @@ const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const STREAMS_MAX = 16;
 /** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */
 const LARGE_BYTES = 4 * BYTES_PER_MESSAGE;
-/** A node that has just started takes no member for absent, or it would copy all that it receives to files for each. */
+/** Peers seem absent until they have connected, so no backlog begins for this long after startup. */
 const CONNECTING_MS = 2_000;
 
 export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks' | 'peers'> {

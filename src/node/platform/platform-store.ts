@@ -183,7 +183,7 @@ class LevelStore implements KeyValueStore {
     return this.#readers?.isReady === true;
   }
 
-  /** While all tables fit into the cache, reads are too short to need these measures. */
+  /** While all tables fit into the cache, reads are short and cause few compactions. */
   async adaptToSize(): Promise<void> {
     const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
@@ -194,7 +194,9 @@ class LevelStore implements KeyValueStore {
   }
 
   #holdFiles(): void {
-    this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax()));
+    if (this.#heldFiles !== null) return;
+    this.#heldFiles = new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax()));
+    void this.#heldFiles.look();
   }
 
   get writeRateMax(): number {
