@@ -120,7 +120,7 @@ export class CommandEntry {
   /** Subcommands by upper-case name; null if there are none. */
   readonly subcommands: Map<string, CommandEntry> | null;
 
-  constructor(spec: CommandSpec, runner: CommandRunner, hasSubcommands: boolean) {
+  constructor(spec: CommandSpec, runner: CommandRunner) {
     this.spec = spec;
     this.fullName = spec.name.toLowerCase();
     this.data = runner.data;
@@ -129,7 +129,7 @@ export class CommandEntry {
     this.bits = bitsOf(spec, runner);
     this.arity = spec.arity;
     this.hasExtraWords = spec.hasExtraWords;
-    this.subcommands = hasSubcommands ? new Map() : null;
+    this.subcommands = spec.subcommands.length > 0 ? new Map() : null;
   }
 
   /** True if its duration says nothing about the node's speed. */

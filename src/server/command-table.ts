@@ -11,7 +11,6 @@ import { latin1Of } from '../base/latin1.ts';
 import type { CommandSpec, DataCommand } from '../commands/framework/spec.ts';
 import { CommandEntry, type CommandRunner, type OwnCommand } from './command-entry.ts';
 import { SPELLINGS_MAX } from './limits.ts';
-import { sessionContainer } from './session/session-container.ts';
 
 export class CommandTable {
   /** Entries by canonical upper-case name, in order of declaration; containers hold their subcommands. */
@@ -23,11 +22,14 @@ export class CommandTable {
   #lastEntry: CommandEntry | undefined = undefined;
 
   constructor(dataCommands: readonly DataCommand[], sessionCommands: readonly (OwnCommand | CommandSpec)[]) {
-    for (const spec of sessionCommands) this.#addSpec(spec, { data: null, session: runnerOf(spec) });
+    for (const spec of sessionCommands) {
+      for (const one of [spec, ...spec.subcommands]) this.#add(one, { data: null, session: runnerOf(one) });
+    }
     const hidden = new Map(dataCommands.filter(({ origin }) => origin !== 'client').map((spec) => [spec.name, spec]));
     for (const spec of dataCommands) {
       if (spec.origin !== 'client') continue;
-      this.#addSpec(spec, { data: spec, session: null, forUsers: hidden.get(`%${spec.name}`) ?? null });
+      const forUsers = hidden.get(`%${spec.name}`) ?? null;
+      for (const one of [spec, ...spec.subcommands]) this.#add(one, { data: one, session: null, forUsers });
     }
     for (const [name, entry] of this.#byName) {
       this.#bySpelling.set(name, entry);
@@ -93,62 +95,17 @@ export class CommandTable {
     return entry;
   }
 
-  #addSpec(spec: CommandSpec, runner: CommandRunner): void {
-    const bar = spec.name.indexOf('|');
-    if (bar !== -1) {
-      this.#addSubcommand(this.#container(spec, spec.name.slice(0, bar)), spec, runner);
-      return;
-    }
-    const known = this.#byName.get(spec.name);
-    if (known !== undefined) {
-      // The container was already declared by the other kind of command: only its missing subcommands are added.
-      assert(known.subcommands !== null && spec.subcommands.length > 0, `the command ${spec.name} is declared twice`);
-      for (const subcommand of spec.subcommands) this.#addSubcommand(known, subcommand, subRunner(subcommand, runner));
-      return;
-    }
-    const entry = new CommandEntry(spec, runner, spec.subcommands.length > 0);
-    this.#byName.set(spec.name, entry);
-    for (const subcommand of spec.subcommands) this.#addSubcommand(entry, subcommand, subRunner(subcommand, runner));
+  #add(spec: CommandSpec, runner: CommandRunner): void {
+    const [first = '', second] = spec.name.split('|');
+    const entries = second === undefined ? this.#byName : this.#byName.get(first)?.subcommands;
+    const name = second ?? first;
+    assert(entries?.has(name) === false, `the command ${spec.name} is declared twice, or before its container`);
+    entries.set(name, new CommandEntry(spec, runner));
   }
-
-  #container(definition: CommandSpec, name: string): CommandEntry {
-    const known = this.#byName.get(name);
-    if (known !== undefined) {
-      assert(known.subcommands !== null, `${definition.name} needs ${name} to be a container`);
-      return known;
-    }
-    const { group, since } = definition;
-    const spec = sessionContainer({ name, group, since, summary: `A container for ${name} commands.` }, []);
-    const entry = new CommandEntry(spec, { data: null, session: null }, true);
-    this.#byName.set(name, entry);
-    return entry;
-  }
-
-  #addSubcommand(container: CommandEntry, spec: CommandSpec, runner: CommandRunner): void {
-    const name = spec.name.slice(spec.name.indexOf('|') + 1);
-    assert(spec.name.includes('|') && name === name.toUpperCase(), `${spec.name} is no name of a subcommand`);
-    const subcommands = container.subcommands;
-    assert(subcommands !== null && !subcommands.has(name), `the command ${spec.name} is declared twice`);
-    subcommands.set(name, new CommandEntry(spec, runner, false));
-  }
-}
-
-/** A subcommand runs by its own function, or by that of its container (which then looks at argv[1] itself). */
-function subRunner(spec: CommandSpec, container: CommandRunner): CommandRunner {
-  const own: unknown = 'run' in spec ? spec.run : undefined;
-  if (typeof own !== 'function') return container;
-  return container.data === null
-    ? { data: null, session: runnerOf(spec) }
-    : { data: asDataCommand(spec), session: null };
 }
 
 function runnerOf(spec: OwnCommand | CommandSpec): OwnCommand | null {
   return 'run' in spec ? spec : null;
-}
-
-function asDataCommand(spec: CommandSpec | DataCommand): DataCommand {
-  assert('run' in spec, `${spec.name} has no function`);
-  return spec;
 }
 
 const NAME_BYTES_MAX = 64;
