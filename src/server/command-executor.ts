@@ -10,7 +10,6 @@ import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, hasSender } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
-import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
 import { SESSION_ARGUMENTS_MAX } from './limits.ts';
@@ -30,16 +29,12 @@ const TOO_MANY_ARGUMENTS = genericError(`too many arguments for this command (at
 /** Runs a command of this node, as session-command.ts describes. */
 type RunOwn = (command: OwnCommand, session: Session, argv: readonly Buffer[]) => SessionReply | Promise<Reply>;
 
-interface ExecutorContext extends ServerContext {
-  readonly table: CommandTable;
-}
-
 export class CommandExecutor {
-  readonly #context: ExecutorContext;
+  readonly #context: ServerContext;
   readonly #recorder: CommandRecorder;
   readonly #run: RunOwn;
 
-  constructor(context: ExecutorContext, recorder: CommandRecorder, run: RunOwn) {
+  constructor(context: ServerContext, recorder: CommandRecorder, run: RunOwn) {
     this.#context = context;
     this.#recorder = recorder;
     this.#run = run;
@@ -126,7 +121,7 @@ export class CommandExecutor {
     const { data } = entry;
     assert(data !== null, 'only a data command is submitted');
     const waitMs = entry.spec.waitMsOf?.(argv) ?? 0;
-    if ((gate & ENTRY.lease) !== 0) return new KeepAliveWork(session, this.#context.table, { entry, argv }, waitMs);
+    if ((gate & ENTRY.lease) !== 0) return new KeepAliveWork(session, { entry, argv }, waitMs);
     return (entry.bits & ANY_SCRIPT) !== 0 && hasSender(session, entry)
       ? new CallWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
       : new CommandWork(session, entry, data, argv, waitMs);

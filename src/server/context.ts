@@ -17,6 +17,7 @@ import type { Admission } from './admission/admission.ts';
 import type { AuditLog } from './audit/audit-log.ts';
 import type { BackupJobs } from './backups/jobs.ts';
 import type { ClientMemory } from './clients/client-memory.ts';
+import type { CommandTable } from './command-table.ts';
 import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import type { LatencyMonitor } from './observe/latency.ts';
@@ -65,6 +66,7 @@ export interface ServerContext {
   /** The settings that are read for each command or byte. */
   readonly live: LiveSettings;
   readonly cluster: Cluster;
+  readonly table: CommandTable;
   /** The internal command that WATCH reads versions with. */
   readonly watchVersions: DataCommand | null;
   readonly admission: Admission;

@@ -20,7 +20,7 @@ import { limitedToRights } from './access/session-access.ts';
 import { needsAdmission, OVERLOADED } from './admission/requests.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandExecutor } from './command-executor.ts';
-import { type CommandTable, spellingOf } from './command-table.ts';
+import { spellingOf } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { readOnce } from './once.ts';
 import { redirection } from './redirect.ts';
@@ -32,16 +32,12 @@ import { wrappedAt } from './wrapped-command.ts';
 
 const ORDERED = ENTRY.afterEarlier | ENTRY.publishing;
 
-interface DispatcherContext extends ServerContext {
-  readonly table: CommandTable;
-}
-
 export class Dispatcher {
-  readonly #context: DispatcherContext;
+  readonly #context: ServerContext;
   readonly #checks: RequestChecks;
   readonly #executor: CommandExecutor;
 
-  constructor(context: DispatcherContext, checks: RequestChecks, executor: CommandExecutor) {
+  constructor(context: ServerContext, checks: RequestChecks, executor: CommandExecutor) {
     this.#context = context;
     this.#checks = checks;
     this.#executor = executor;

@@ -9,7 +9,6 @@ import { LOADING, NOT_ALLOWED_IN_MULTI } from '../resp/errors.ts';
 import { ErrorReply } from '../resp/reply.ts';
 import { refusalOf as accessRefusal } from './access/session-access.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
-import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import { ephemeralRefusal, MODE_GATES, modeRefusal } from './mode-refusals.ts';
 import { onceRefusal, type OnceRequest } from './once.ts';
@@ -38,15 +37,11 @@ export interface SentRequest extends Request {
 /** Null if the request may run. 'held': it gets no reply now, because it is parked or its session ends. */
 type Objection = ErrorReply | 'held' | null;
 
-interface ChecksContext extends ServerContext {
-  readonly table: CommandTable;
-}
-
 export class RequestChecks {
-  readonly #context: ChecksContext;
+  readonly #context: ServerContext;
   readonly #serverGate: ServerGate;
 
-  constructor(context: ChecksContext, serverGate: ServerGate) {
+  constructor(context: ServerContext, serverGate: ServerGate) {
     this.#context = context;
     this.#serverGate = serverGate;
   }
@@ -129,7 +124,7 @@ export class RequestChecks {
   #leaseRefusal(session: Session, command: Request, gate: number): ErrorReply | null {
     if ((command.entry.bits & ENTRY.write) === 0) return null;
     const isAlone = (gate & (GATE.multi | GATE.open | ENTRY.wraps)) === 0;
-    return admitLeaseRequest(session, this.#context.table, command, isAlone);
+    return admitLeaseRequest(session, command, isAlone);
   }
 }
 

@@ -1,7 +1,6 @@
 /** The whole server, as session commands and reports use it: built once by server.ts. */
 import type { Clients } from './clients/clients.ts';
 import type { CommandExecutor } from './command-executor.ts';
-import type { CommandTable } from './command-table.ts';
 import type { ServerContext } from './context.ts';
 import type { Dispatcher } from './dispatch.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
@@ -11,7 +10,6 @@ import type { Sentinel } from './sentinel/sentinel.ts';
 import type { ServerGate } from './server-gate.ts';
 
 export interface ServerComponents extends ServerContext {
-  readonly table: CommandTable;
   readonly gate: ServerGate;
   readonly dispatcher: Dispatcher;
   readonly executor: CommandExecutor;

@@ -3,15 +3,12 @@
  * travel with the script, so that no node depends on user changes that have not reached it yet. Users who may do
  * everything send none.
  */
-import type { Clock } from '../../base/platform.ts';
 import type { ScriptCaller } from '../../commands/framework/script-caller.ts';
 import { SCRIPT_NOT_ALLOWED } from '../../commands/scripts/errors.ts';
 import { fail, LOADING } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { latin1 } from '../../values/string.ts';
-import type { AclLog } from './acl-log.ts';
-import type { CommandTable } from '../command-table.ts';
-import type { ServerStats } from '../observe/stats.ts';
+import type { ServerContext } from '../context.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import { decodeUser, encodeUser } from './stored-users.ts';
 import { User } from './users.ts';
@@ -26,19 +23,12 @@ export function encodeRights({ name, rules }: User): Buffer {
   return Buffer.from(encodeUser({ name, rules: { ...rules, passwords: [] }, isFromSetting: false }), 'latin1');
 }
 
-interface CallersServer {
-  readonly platform: { readonly clock: Clock };
-  readonly table: CommandTable;
-  readonly aclLog: AclLog;
-  readonly stats: ServerStats;
-}
-
 export class ScriptCallers {
   readonly #callers = new Map<string, ScriptCaller>();
-  #server: CallersServer | null = null;
+  #server: ServerContext | null = null;
 
   /** Scripts of other nodes' clients may run here before this node has a server. */
-  serve(server: CallersServer): void {
+  serve(server: ServerContext): void {
     this.#server = server;
   }
 
@@ -57,9 +47,9 @@ export class ScriptCallers {
 
 class Caller implements ScriptCaller {
   readonly #user: User;
-  readonly #server: CallersServer;
+  readonly #server: ServerContext;
 
-  constructor(user: User, server: CallersServer) {
+  constructor(user: User, server: ServerContext) {
     this.#user = user;
     this.#server = server;
   }
@@ -80,8 +70,7 @@ class Caller implements ScriptCaller {
     if (entry === undefined) return SCRIPT_NOT_ALLOWED;
     const denial = user.rights?.denial(entry, argv) ?? null;
     if (denial === null) return patternRefusal(user, entry, argv);
-    const wallMs = this.#server.platform.clock.wallMs();
-    noteDenial(this.#server, denial, { context: 'lua', user: user.name, clientInfo: '', wallMs, entry, argv });
+    noteDenial(this.#server, denial, { user, entry, argv }, { context: 'lua', clientInfo: '' });
     return scriptDenied(missingRight(denial, { user, entry, argv }));
   }
 }

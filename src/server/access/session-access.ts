@@ -13,7 +13,7 @@ import type { ClusterSlot } from '../session/pending.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { Session } from '../session/session.ts';
 import { hasHeadroom } from './logins.ts';
-import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
+import { missingRight, noteDenial, patternRefusal, type UserRequest } from './refusals.ts';
 import type { Denial } from './rights.ts';
 import { encodeRights } from './script-callers.ts';
 import type { User } from './users.ts';
@@ -40,23 +40,16 @@ export function refusalOf(session: Session, entry: CommandEntry, argv: readonly 
 }
 
 /** The request that runs in place of one that would show its user too much; null if it does not. */
-export function limitedToRights({ context }: Session, { user: { rights }, entry, argv }: Request): Buffer[] | null {
+export function limitedToRights({ context }: Session, { user: { rights }, entry, argv }: UserRequest): Buffer[] | null {
   return rights && (entry.data?.limitedTo?.(rights, argv, context.cluster) ?? null);
 }
 
 const NO_BYTES = Buffer.alloc(0);
 
-interface Request {
-  readonly user: User;
-  readonly entry: CommandEntry;
-  readonly argv: readonly Buffer[];
-}
-
-function note(session: Session, { user, entry, argv }: Request, denial: Denial, context: 'toplevel' | 'multi'): void {
-  const wallMs = session.context.platform.clock.wallMs();
+function note(session: Session, request: UserRequest, denial: Denial, context: 'toplevel' | 'multi'): void {
   const clientInfo = describeClient(session);
-  session.context.audit?.denied(session, { user, entry, argv });
-  noteDenial(session.context, denial, { context, user: user.name, clientInfo, wallMs, entry, argv });
+  session.context.audit?.denied(session, request);
+  noteDenial(session.context, denial, request, { context, clientInfo });
 }
 
 /**
@@ -103,7 +96,11 @@ export function hasSender({ user, tracking }: Session, entry: CommandEntry): boo
  * The call as a leader runs it: a script of a user with limited rights comes with these, one whose reads are tracked
  * with its reader, and a function with the revision of the libraries.
  */
-export function callOf({ context }: Pick<Session, 'context'>, { user, entry, argv }: Request, selected: number): Call {
+export function callOf(
+  { context }: Pick<Session, 'context'>,
+  { user, entry, argv }: UserRequest,
+  selected: number,
+): Call {
   const command = mustExist(entry.data, 'a leader runs data commands');
   const database = databaseOfCall(command, argv, selected, context.cluster);
   const isFunction = (entry.bits & ENTRY.functionCall) !== 0;

@@ -10,7 +10,6 @@ import {
 } from '../../commands/locks/keepalive.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { refusalOf as accessRefusal } from '../access/session-access.ts';
-import type { CommandTable } from '../command-table.ts';
 import {
   KEPT_LEASES_MAX,
   KEPT_LEASES_OF_CLIENT_MAX,
@@ -43,12 +42,7 @@ function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): Err
  * A RELEASE ends the renewals now, whether or not it takes effect later. The client has said that it is done, and a
  * renewal that found the lock released would close the connection. The same holds for a write of a kept key.
  */
-export function admitLeaseRequest(
-  session: Session,
-  table: CommandTable,
-  { entry, argv }: Request,
-  isAlone: boolean,
-): ErrorReply | null {
+export function admitLeaseRequest(session: Session, { entry, argv }: Request, isAlone: boolean): ErrorReply | null {
   const isKept = asksKeepAlive(entry.spec, argv);
   const { keptLeases } = session;
   if (!isKept && (keptLeases?.count ?? 0) === 0) return null;
@@ -69,7 +63,7 @@ export function admitLeaseRequest(
   // A shorter lease would end while the node still trusts it. A renewal, even one that is already under way, would cut
   // a longer one short.
   if (names.some((name) => (keptLeases?.ttlOf(name) ?? ttl.ms) !== ttl.ms)) return OTHER_KEPT_TTL;
-  return isKept ? (limitRefusal(session, request, ttl.ms) ?? renewalRefusal(session, table, request, ttl.ms)) : null;
+  return isKept ? (limitRefusal(session, request, ttl.ms) ?? renewalRefusal(session, request, ttl.ms)) : null;
 }
 
 function limitRefusal({ keptLeases, context }: Session, { names }: LeaseRequest, ttlMs: number): ErrorReply | null {
@@ -84,15 +78,10 @@ function limitRefusal({ keptLeases, context }: Session, { names }: LeaseRequest,
 }
 
 /** The node renews with the rights of the session's user. */
-function renewalRefusal(
-  session: Session,
-  table: CommandTable,
-  { names }: LeaseRequest,
-  ttlMs: number,
-): ErrorReply | null {
+function renewalRefusal(session: Session, { names }: LeaseRequest, ttlMs: number): ErrorReply | null {
   for (const name of names) {
     const argv = extendRequest(name, ttlMs);
-    const refusal = accessRefusal(session, mustExist(table.resolve(argv), 'EXTEND is a command'), argv);
+    const refusal = accessRefusal(session, mustExist(session.context.table.resolve(argv), 'EXTEND is a command'), argv);
     if (refusal !== null) return refusal;
   }
   return null;

@@ -11,7 +11,6 @@ import {
 } from '../../commands/locks/keepalive.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { callOf, refusalOf as accessRefusal } from '../access/session-access.ts';
-import type { CommandTable } from '../command-table.ts';
 import { KEPT_PROBE_IDLE_MS } from '../limits.ts';
 import type { Request } from '../wrapped-command.ts';
 import { type Instant, instantOf, KeptLease, type KeptLeaseHost, withSurplus } from './kept-lease.ts';
@@ -28,21 +27,19 @@ const GRANT_UNCONFIRMED = new ErrorReply(
 export class KeepAliveWork extends ClusterSlot {
   readonly call: Call;
   readonly #session: Session;
-  readonly #table: CommandTable;
   readonly #leases: KeptLeases;
   readonly #names: readonly LeaseName[];
   readonly #ttlMs: number;
   readonly #sent: Instant;
 
   /** The request has been admitted (keepalive-admission.ts), and is submitted in the same tick. */
-  constructor(session: Session, table: CommandTable, { entry, argv }: Request, waitMs: number) {
+  constructor(session: Session, { entry, argv }: Request, waitMs: number) {
     super(session, entry, argv, waitMs);
     const { names, ttl } = readLeaseRequest(entry.spec, argv, session.database);
     assert(ttl !== null, 'KEEPALIVE has a PX');
     const plain = plainRequest(entry.spec, argv, ttl.at, withSurplus(ttl.ms));
     this.call = callOf(session, { user: session.user, entry, argv: plain }, session.database);
     this.#session = session;
-    this.#table = table;
     this.#names = names;
     this.#ttlMs = ttl.ms;
     this.#sent = instantOf(session.context.platform.clock);
@@ -66,7 +63,7 @@ export class KeepAliveWork extends ClusterSlot {
     const session = this.#session;
     const granted = tokensIn(decodedReply(reply)).map((token, i) => {
       const name = mustExist(this.#names[i], 'each token belongs to a resource');
-      const lease = new KeptLease(renewalsOf(session, this.#table, name, token), {
+      const lease = new KeptLease(renewalsOf(session, name, token), {
         ttlMs: this.#ttlMs,
         token,
         sent: this.#sent,
@@ -91,8 +88,8 @@ function tokensIn(reply: Reply): readonly number[] {
 }
 
 /** Each lease has its own order of requests, so that its renewals wait neither for a blocked client nor for each other. */
-function renewalsOf(session: Session, table: CommandTable, name: LeaseName, token: number): KeptLeaseHost {
-  const { cluster, platform } = session.context;
+function renewalsOf(session: Session, name: LeaseName, token: number): KeptLeaseHost {
+  const { cluster, platform, table } = session.context;
   const mark = new WriteMark();
   const extend = (ttlMs: number): Promise<Reply> => {
     const argv = extendRequest(name, ttlMs);

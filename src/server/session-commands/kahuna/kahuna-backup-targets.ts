@@ -39,7 +39,7 @@ const create = sessionCommand({
   complexity: 'O(N) where N is the size of all data',
   args: [text('place'), optional(token('INCREMENTAL')), optional(after('RATE', text('bytes-per-second')))],
   run: (session, argv, server): Promise<Reply> => {
-    mustReadAllKeys(session, argv, server);
+    mustReadAllKeys(session, argv);
     let isIncremental = false;
     let bytesPerSecond = server.settings.values['backup-rate'];
     for (let i = 3; i < argv.length; i++) {
@@ -81,7 +81,7 @@ const remove = sessionCommand({
   complexity: 'O(N) where N is the number of backups and of its files',
   args: [text('place'), text('id')],
   run: (session, argv, server): Promise<Reply> => {
-    mustWriteAllKeys(session, argv, server);
+    mustWriteAllKeys(session, argv);
     const id = idOf(argv);
     return runAt(server, argv, (location) => ({ action: 'delete', location, id }));
   },
@@ -119,15 +119,15 @@ async function runAt(
   return replyOf(await backupJobs.run(target, taskAt(location)));
 }
 
-export function mustReadAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
-  const entry = mustExist(table.resolve(argv), 'a command that runs is in the table');
+export function mustReadAllKeys(session: Session, argv: readonly Buffer[]): void {
+  const entry = mustExist(session.context.table.resolve(argv), 'a command that runs is in the table');
   if (session.user.rights?.canReadAllKeys(entry, argv) === false)
     fail(noPermission('A backup needs the right to read all keys'));
 }
 
 /** A user who may only read has `+kahuna.backup` to make backups. That must not let that user delete them. */
-function mustWriteAllKeys(session: Session, argv: readonly Buffer[], { table }: ServerComponents): void {
-  const entry = mustExist(table.resolve(argv), 'a command that runs is in the table');
+function mustWriteAllKeys(session: Session, argv: readonly Buffer[]): void {
+  const entry = mustExist(session.context.table.resolve(argv), 'a command that runs is in the table');
   if (session.user.rights?.canWriteAllKeys(entry, argv) === false)
     fail(noPermission('Deleting a backup needs the right to write all keys'));
 }

@@ -45,7 +45,7 @@ const page = sessionCommand({
   // The cursor contains a stored key, whatever its length is.
   valueArguments: 'last',
   run: async (session, argv, server): Promise<Reply> => {
-    mustReadAllKeys(session, argv, server);
+    mustReadAllKeys(session, argv);
     const at = timestampAt(argv, 2);
     const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3));
     if (next === '0') server.backupJobs.readWallMs = msOfTimestamp(at);
@@ -60,8 +60,8 @@ const changes = sessionCommand({
   complexity: 'O(N) for all pages, where N is the number of keys and of the elements of changed keys',
   args: [integer('after'), integer('timestamp'), text('cursor')],
   valueArguments: 'last',
-  run: async (session, argv, server): Promise<Reply> => {
-    mustReadAllKeys(session, argv, server);
+  run: async (session, argv): Promise<Reply> => {
+    mustReadAllKeys(session, argv);
     const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
     if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
     const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4));
