@@ -17,6 +17,16 @@ export function fail(reply: ErrorReply): never {
   throw new ReplyError(reply);
 }
 
+/** The result of `step`, or the error with which it fails. Hot paths catch by themselves, and save the closure. */
+export function attempt<T>(step: () => T): T | ErrorReply {
+  try {
+    return step();
+  } catch (thrown) {
+    if (thrown instanceof ReplyError) return thrown.reply;
+    throw thrown;
+  }
+}
+
 const error = (text: string): ErrorReply => new ErrorReply(text);
 
 // ---------------------------------------------------------------------------------------------------------------

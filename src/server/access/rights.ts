@@ -3,9 +3,10 @@
  * ACLSelectorCheckCmd in acl.c of Redis 7.2). Cost: one set lookup per selector, and the user's patterns for each key.
  * A user who may do everything has no rights object at all, so that its commands are not checked.
  */
-import { keyIndices, keyUse } from '../../commands/framework/key-indices.ts';
+import { keyIndicesIfValid, keyUse } from '../../commands/framework/key-indices.ts';
 import type { KeyFlag, KeyUse } from '../../commands/framework/key-uses.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { attempt } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { compileGlob } from '../../resp/glob.ts';
 import { isKeyword, textAt } from '../arguments.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -119,33 +120,23 @@ function namedIn(entry: CommandEntry, argv: readonly Buffer[]): Named {
     const at = argv.map((_, i) => i).slice(1, end);
     return { keys: [], prefixes: [], channels: at, isPattern: channels === 'patterns' };
   }
-  return { keys: found(keysIn, entry, argv), prefixes: found(prefixesIn, entry, argv), channels: [], isPattern: false };
+  return { keys: keysIn(entry, argv), prefixes: prefixesIn(entry, argv), channels: [], isPattern: false };
 }
 
-/** None if they cannot be found: the command itself refuses such a request. */
-function found<T>(
-  find: (entry: CommandEntry, argv: readonly Buffer[]) => readonly T[],
-  entry: CommandEntry,
-  argv: readonly Buffer[],
-): readonly T[] {
-  try {
-    return find(entry, argv);
-  } catch (error) {
-    if (error instanceof ReplyError) return [];
-    throw error;
-  }
-}
-
+/** None if they cannot be found: the command itself refuses such a request. The same holds for prefixes. */
 function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] {
   // Shard channels have the positions of keys only because they are routed like keys.
   if (spec.keyUses[0].includes('not_key')) return [];
-  return keyIndices(spec, argv).map((at, i) => ({ at, uses: usesOf(keyUse(spec, argv, i)) }));
+  return keyIndicesIfValid(spec, argv).map((at, i) => ({ at, uses: usesOf(keyUse(spec, argv, i)) }));
 }
 
 /** KAHUNA.SCAN cursor … PREFIX prefix, and KAHUNA.WATCH revision PREFIX prefix: the first such word counts. */
-function prefixesIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
-  if (spec.readsPrefix === false) return [];
-  if (spec.readsPrefix !== true) return [spec.readsPrefix(argv)];
+function prefixesIn({ spec: { readsPrefix } }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
+  if (readsPrefix === false) return [];
+  if (readsPrefix !== true) {
+    const named = attempt(() => readsPrefix(argv));
+    return named instanceof ErrorReply ? [] : [named];
+  }
   const word = argv.findIndex((argument, i) => i > 1 && i % 2 === 0 && isKeyword(argument, 'PREFIX'));
   return word === -1 || word + 1 >= argv.length ? [] : [{ at: word + 1, prefix: textAt(argv, word + 1) }];
 }

@@ -4,8 +4,8 @@ import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
-import { noPermission, UNBLOCKED } from '../../resp/errors.ts';
-import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { attempt, noPermission, UNBLOCKED } from '../../resp/errors.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { describeClient } from '../clients/client-line.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -74,17 +74,12 @@ export function isLogin({ session }: CommandEntry): boolean {
 }
 
 function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[]): User | null {
-  if (!isLogin(entry)) return null;
-  try {
-    const [name, password] = entry.session?.credentialsOf?.(argv) ?? [];
-    if (name === undefined || password === undefined) return null;
-    const user = session.context.users.authenticate(name.toString('latin1'), password);
-    return user !== null && hasHeadroom(session, user) ? user : null;
-  } catch (error) {
-    // The request is malformed, and changes nothing.
-    if (error instanceof ReplyError) return null;
-    throw error;
-  }
+  const credentials = attempt(() => entry.session?.credentialsOf?.(argv) ?? null);
+  // A malformed request changes nothing.
+  if (credentials === null || credentials instanceof ErrorReply) return null;
+  const [name, password] = credentials;
+  const user = session.context.users.authenticate(name.toString('latin1'), password);
+  return user !== null && hasHeadroom(session, user) ? user : null;
 }
 
 /** False if `callOf` leaves the session's requests for this script command as they are. Hot path. */

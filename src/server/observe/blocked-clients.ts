@@ -1,6 +1,5 @@
 /** What the blocked clients of this node wait for, as INFO counts it. */
-import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
-import { ReplyError } from '../../resp/reply.ts';
+import { keyIndicesIfValid, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
 import { textAt } from '../arguments.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { Session } from '../session/session.ts';
@@ -32,13 +31,7 @@ export function countBlocked(sessions: Iterable<Session>): BlockedCounts {
 
 /** The destination of a move is used in another way than the first key, and is not waited for. */
 function awaitedKeys({ entry: { spec }, argv }: ClusterSlot): readonly string[] {
-  try {
-    return keyIndices(spec, argv)
-      .filter((_, i) => keyUse(spec, argv, i) === keyUse(spec, argv, 0))
-      .map((at) => textAt(argv, at));
-  } catch (error) {
-    // The request is malformed, and is about to be refused.
-    if (error instanceof ReplyError) return [];
-    throw error;
-  }
+  return keyIndicesIfValid(spec, argv)
+    .filter((_, i) => keyUse(spec, argv, i) === keyUse(spec, argv, 0))
+    .map((at) => textAt(argv, at));
 }

@@ -5,7 +5,8 @@
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { scriptKeyCount } from '../../commands/scripts/scripts.ts';
-import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { attempt } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { declaredFlags } from '../../scripting/shebang.ts';
 import { ANY_SCRIPT, ENTRY } from '../command-entry.ts';
 import type { CommandEntry } from '../command-entry.ts';
@@ -59,12 +60,8 @@ export function scriptRefusal(
   argv: readonly Buffer[],
 ): ErrorReply | null {
   if ((entry.bits & ENTRY.functionCall) !== 0) return null;
-  try {
-    scriptKeyCount(argv);
-  } catch (error) {
-    if (error instanceof ReplyError) return error.reply;
-    throw error;
-  }
+  const keyCount = attempt(() => scriptKeyCount(argv));
+  if (keyCount instanceof ErrorReply) return keyCount;
   const script = argv[1];
   if (script === undefined || (entry.bits & ENTRY.scriptDigest) !== 0) return null;
   return compileScript(scriptDigests.of(script), script);

@@ -8,7 +8,8 @@ import {
   type LeaseRequest,
   readLeaseRequest,
 } from '../../commands/locks/keepalive.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { attempt } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { refusalOf as accessRefusal } from '../access/session-access.ts';
 import {
   KEPT_LEASES_MAX,
@@ -47,14 +48,10 @@ export function admitLeaseRequest(session: Session, { entry, argv }: Request, is
   const { keptLeases } = session;
   if (!isKept && (keptLeases?.count ?? 0) === 0) return null;
   if (isKept && !isAlone) return KEEPALIVE_NOT_ALONE;
-  let request: LeaseRequest;
-  try {
-    request = readLeaseRequest(entry.spec, argv, session.transaction?.database ?? session.database);
-  } catch (error) {
-    if (!(error instanceof ReplyError)) throw error;
-    // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.
-    return isKept ? error.reply : null;
-  }
+  const database = session.transaction?.database ?? session.database;
+  const request = attempt(() => readLeaseRequest(entry.spec, argv, database));
+  // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.
+  if (request instanceof ErrorReply) return isKept ? request : null;
   const { names, ttl } = request;
   if (ttl === null) {
     for (const name of names) keptLeases?.forget(name);

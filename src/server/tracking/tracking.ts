@@ -19,9 +19,10 @@ import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ChangeListener, Cluster, KeyChange } from '../../cluster/api.ts';
-import { keyIndices } from '../../commands/framework/key-indices.ts';
+import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import type { ScriptReads } from '../../commands/framework/publication.ts';
-import { PushReply, ReplyError } from '../../resp/reply.ts';
+import { PushReply } from '../../resp/reply.ts';
+import { textAt } from '../arguments.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY } from '../command-entry.ts';
 import {
   TRACKED_BYTES_MAX,
@@ -430,10 +431,5 @@ const SLACK = 1024;
 
 /** The keys that a command names; none if it is malformed, for then it reads nothing. */
 function keysOf(entry: CommandEntry, argv: readonly Buffer[]): readonly string[] {
-  try {
-    return keyIndices(entry.spec, argv).map((i) => argv[i]?.toString('latin1') ?? '');
-  } catch (error) {
-    if (error instanceof ReplyError) return [];
-    throw error;
-  }
+  return keyIndicesIfValid(entry.spec, argv).map((at) => textAt(argv, at));
 }
