@@ -9,58 +9,49 @@ import type { Session } from './session/session.ts';
 
 const ROUND_MS = 1_000;
 
-/** One wait of one session, which holds it in `replicaWait` meanwhile. */
-export class WaitCommand {
-  readonly #session: Session;
-  #isOver = false;
-  #onEnd: (isError: boolean) => void = () => undefined;
+interface Wait<T> {
+  /** Waits in rounds, and begins no further one once `isOver` is true. */
+  readonly rounds: (isOver: () => boolean) => Promise<T>;
+  /** The result without waiting. */
+  readonly now: () => Promise<T>;
+}
 
-  constructor(session: Session) {
-    this.#session = session;
+/**
+ * One wait of one session, which holds it in `replicaWait` meanwhile. CLIENT UNBLOCK ends it with an error, so that it
+ * rejects with ReplyError, or as its timeout would.
+ */
+export async function waitUnlessUnblocked<T>(session: Session, { rounds, now }: Wait<T>): Promise<T> {
+  let isOver = false;
+  try {
+    return await new Promise<T>((resolve, reject) => {
+      const end = (isError: boolean): void => {
+        if (isError) reject(new ReplyError(UNBLOCKED));
+        else now().then(resolve, reject);
+      };
+      session.replicaWait = { end };
+      rounds(() => isOver || session.isClosed).then(resolve, reject);
+    });
+  } finally {
+    isOver = true;
+    session.replicaWait = null;
   }
+}
 
-  /**
-   * Resolves with the number of replicas; `timeoutMs` 0 waits indefinitely. Rejects with ReplyError if it was ended
-   * with an error.
-   */
-  async run(count: number, timeoutMs: number): Promise<number> {
-    const session = this.#session;
-    session.replicaWait = this;
-    try {
-      return await new Promise<number>((resolve, reject) => {
-        this.#onEnd = (isError) => {
-          if (isError) reject(new ReplyError(UNBLOCKED));
-          else resolve(this.#ask(0, 1));
-        };
-        this.#runRounds(count, timeoutMs).then(resolve, reject);
-      });
-    } finally {
-      this.#isOver = true;
-      session.replicaWait = null;
-    }
-  }
-
-  /** CLIENT UNBLOCK: ends the wait with an error, or as its timeout would, with the present number. */
-  end(isError: boolean): void {
-    this.#onEnd(isError);
-  }
-
-  async #runRounds(count: number, timeoutMs: number): Promise<number> {
-    const { clock } = this.#session.context.platform;
-    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.monotonicMs() + timeoutMs;
+/** Resolves with the number of replicas; `timeoutMs` 0 waits indefinitely. */
+export function waitForReplicas(session: Session, count: number, timeoutMs: number): Promise<number> {
+  const { cluster, platform } = session.context;
+  const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : platform.clock.monotonicMs() + timeoutMs;
+  const rounds = async (isOver: () => boolean): Promise<number> => {
     let reached = 0;
     for (;;) {
-      const startedMs = clock.monotonicMs();
+      const startedMs = platform.clock.monotonicMs();
       const roundMs = Math.max(1, Math.min(deadlineMs - startedMs, ROUND_MS));
-      reached = Math.max(reached, await this.#ask(count, roundMs));
-      const nowMs = clock.monotonicMs();
-      if (reached >= count || nowMs >= deadlineMs || this.#isOver || this.#session.isClosed) return reached;
+      reached = Math.max(reached, await cluster.waitForReplicas(session.mark, count, roundMs));
+      const nowMs = platform.clock.monotonicMs();
+      if (reached >= count || nowMs >= deadlineMs || isOver()) return reached;
       // An answer long before the timeout means that the cluster is closing and waits no more.
       if (nowMs - startedMs < roundMs / 2) return reached;
     }
-  }
-
-  #ask(count: number, timeoutMs: number): Promise<number> {
-    return this.#session.context.cluster.waitForReplicas(this.#session.mark, count, timeoutMs);
-  }
+  };
+  return waitUnlessUnblocked(session, { rounds, now: () => cluster.waitForReplicas(session.mark, 0, 1) });
 }

@@ -4,12 +4,10 @@ import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
-import { attempt, noPermission, UNBLOCKED } from '../../resp/errors.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
+import { attempt, noPermission } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import { describeClient } from '../clients/client-line.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
-import type { ClusterSlot } from '../session/pending.ts';
 import type { QueuedCommand } from '../session/queued-transaction.ts';
 import type { Session } from '../session/session.ts';
 import { hasHeadroom } from './logins.ts';
@@ -127,7 +125,7 @@ export function recheck(session: Session): void {
   const denial = user.rights.denial(entry, argv);
   if (denial === null) return;
   note(session, { user, entry, argv }, denial, 'toplevel');
-  endWait(blockedWork, noPermission(missingRight(denial, { user, entry, argv })));
+  blockedWork.ifUnblocked((complete) => complete(noPermission(missingRight(denial, { user, entry, argv }))));
   void context.cluster.unblock(blockedWork, 'error');
 }
 
@@ -137,13 +135,4 @@ function maySubscribe({ user: { rights }, subscriptions }: Session): boolean {
   const areAllowed = (names: ReadonlySet<string>, isPattern: boolean): boolean =>
     [...names].every((name) => rights.allowsChannel(name, isPattern));
   return areAllowed(channels, false) && areAllowed(shardChannels, false) && areAllowed(patterns, true);
-}
-
-/** If the command's wait is interrupted, it replies with this error. */
-function endWait(work: ClusterSlot, error: ErrorReply): void {
-  const complete = work.complete.bind(work);
-  work.complete = (reply: Reply) => {
-    const answer = decodedReply(reply);
-    complete(answer instanceof ErrorReply && answer.text === UNBLOCKED.text ? error : reply);
-  };
 }

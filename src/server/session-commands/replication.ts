@@ -8,7 +8,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { mustIntegerAt, mustTimeoutAt } from '../arguments.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
-import { WaitCommand } from '../wait-command.ts';
+import { waitForReplicas } from '../wait-command.ts';
 
 /** A write is acknowledged only when a majority has fsynced it; so these ask for copies beyond that. */
 const wait = sessionCommand({
@@ -66,7 +66,7 @@ function mustTimeout(session: Session, argv: readonly Buffer[], index: number): 
 
 function waitFor(session: Session, count: number, timeoutMs: number): Promise<number> {
   // Inside EXEC nothing may wait: returns the current count (replication.c, CLIENT_DENY_BLOCKING).
-  return new WaitCommand(session).run(session.isInExec ? 0 : count, timeoutMs);
+  return waitForReplicas(session, session.isInExec ? 0 : count, timeoutMs);
 }
 
 export const replicationCommands = [wait, waitAof] as const;

@@ -10,10 +10,7 @@
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
-import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import { hasConnectedMajority } from '../../cluster/status.ts';
-import { UNBLOCKED } from '../../resp/errors.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { ClusterSlot } from './pending.ts';
 import type { Session } from './session.ts';
 
@@ -93,12 +90,7 @@ export class ClientDrain {
   #endWait(session: Session, work: ClusterSlot): void {
     if (!this.#unanswered.has(work)) {
       this.#unanswered.add(work);
-      const complete = work.complete.bind(work);
-      work.complete = (reply: Reply) => {
-        const answer = decodedReply(reply);
-        if (answer instanceof ErrorReply && answer.text === UNBLOCKED.text) session.shut();
-        else complete(reply);
-      };
+      work.ifUnblocked(() => session.shut());
     }
     void session.context.cluster.unblock(work, 'error');
   }

@@ -13,7 +13,7 @@ import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { guardSpec } from '../../commands/once/once.ts';
-import { execAbortBecause } from '../../resp/errors.ts';
+import { execAbortBecause, UNBLOCKED } from '../../resp/errors.ts';
 import { EncodedReply, errorOf, NULL_ARRAY } from '../../resp/reply.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import type { Admitted, Tally } from '../admission/admission.ts';
@@ -105,6 +105,15 @@ export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
 
   complete(reply: Reply): void {
     this.session.completed(this, reply);
+  }
+
+  /** Calls `instead` if the command's wait is interrupted with an error. It may pass another reply to `complete`. */
+  ifUnblocked(instead: (complete: (reply: Reply) => void) => void): void {
+    const complete = this.complete.bind(this);
+    this.complete = (reply) => {
+      if (errorOf(reply)?.text === UNBLOCKED.text) instead(complete);
+      else complete(reply);
+    };
   }
 }
 

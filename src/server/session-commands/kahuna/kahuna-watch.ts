@@ -13,7 +13,6 @@ import {
   AS_OF_CHOSEN,
   notEphemeral,
   SYNTAX_ERROR,
-  UNBLOCKED,
 } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { descriptorByNumber, EPHEMERAL_DATABASE } from '../../../values/value.ts';
@@ -22,6 +21,7 @@ import { maybeInteger, mustIntegerAt, mustTimeoutAt, textAt, upperAt } from '../
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
 import { tooEarly } from '../../../commands/framework/features.ts';
+import { waitUnlessUnblocked } from '../../wait-command.ts';
 
 const NO_BYTES = Buffer.alloc(0);
 const COUNT_DEFAULT = 100;
@@ -58,7 +58,7 @@ const watch = sessionCommand({
   run: async (session, argv, server): Promise<Reply> => {
     if (session.asOf !== 0) fail(AS_OF_CHOSEN);
     const wanted = readArguments(session, argv);
-    const page = await new Watch(session, wanted).run();
+    const page = await awaitChanges(session, wanted);
     // The rights of the user may have changed while it waited.
     const entry = server.table.findByFullName('kahuna.watch');
     const refusal = entry === undefined ? null : refusalOf(session, entry, argv);
@@ -111,56 +111,20 @@ function readArguments(session: Session, argv: readonly Buffer[]): Wanted {
   return { request, blockMs, withValues: flags.has('VALUES') };
 }
 
-/** One wait of one session, which holds it in `replicaWait` meanwhile. */
-class Watch {
-  readonly #session: Session;
-  readonly #wanted: Wanted;
-  #after: number | null;
-  #isOver = false;
-  #onEnd: (isError: boolean) => void = () => undefined;
-
-  constructor(session: Session, wanted: Wanted) {
-    this.#session = session;
-    this.#wanted = wanted;
-    this.#after = wanted.request.after;
-  }
-
-  async run(): Promise<FeedPage> {
-    const session = this.#session;
-    session.replicaWait = this;
-    try {
-      return await new Promise<FeedPage>((resolve, reject) => {
-        this.#onEnd = (isError) => {
-          if (isError) reject(new ReplyError(UNBLOCKED));
-          else this.#ask(0).then(resolve, reject);
-        };
-        this.#runRounds().then(resolve, reject);
-      });
-    } finally {
-      this.#isOver = true;
-      session.replicaWait = null;
-    }
-  }
-
-  /** CLIENT UNBLOCK: ends the wait with an error, or as its timeout would. */
-  end(isError: boolean): void {
-    this.#onEnd(isError);
-  }
-
-  async #runRounds(): Promise<FeedPage> {
-    const { clock } = this.#session.context.platform;
-    const deadlineMs = clock.monotonicMs() + this.#wanted.blockMs;
+function awaitChanges(session: Session, { request, blockMs }: Wanted): Promise<FeedPage> {
+  const { cluster, platform } = session.context;
+  const deadlineMs = platform.clock.monotonicMs() + blockMs;
+  let { after } = request;
+  const ask = (waitMs: number): Promise<FeedPage> => cluster.feed.read({ ...request, after, waitMs });
+  const rounds = async (isOver: () => boolean): Promise<FeedPage> => {
     for (;;) {
-      const leftMs = Math.max(0, deadlineMs - clock.monotonicMs());
-      const page = await this.#ask(Math.min(leftMs, ROUND_MS));
-      if (page.changes.length > 0 || leftMs === 0 || this.#isOver || this.#session.isClosed) return page;
-      this.#after = page.upTo;
+      const leftMs = Math.max(0, deadlineMs - platform.clock.monotonicMs());
+      const page = await ask(Math.min(leftMs, ROUND_MS));
+      if (page.changes.length > 0 || leftMs === 0 || isOver()) return page;
+      after = page.upTo;
     }
-  }
-
-  #ask(waitMs: number): Promise<FeedPage> {
-    return this.#session.context.cluster.feed.read({ ...this.#wanted.request, after: this.#after, waitMs });
-  }
+  };
+  return waitUnlessUnblocked(session, { rounds, now: () => ask(0) });
 }
 
 /** Revision, key, and type or what else has happened. */
