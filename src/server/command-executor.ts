@@ -13,9 +13,9 @@ import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command
 import type { ServerContext } from './context.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
 import { SESSION_ARGUMENTS_MAX } from './limits.ts';
-import { ensureScript, isScriptKnown, scriptRefusal } from './scripts/script-bodies.ts';
+import { ensureScript, lacksScript, scriptRefusal } from './scripts/script-bodies.ts';
 import { KeepAliveWork } from './session/keepalive-work.ts';
-import { CallWork, type ClusterSlot, CommandWork, ReplySlot } from './session/pending.ts';
+import { type ClusterSlot, CommandWork, ReplySlot, RewrittenWork } from './session/pending.ts';
 import { ANSWERED_LATER, NO_REPLY } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';
 import { GATE } from './session/session-state.ts';
@@ -95,7 +95,7 @@ export class CommandExecutor {
   async #runInTransaction(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
     const { openTransaction, database, protocol, user } = session;
     this.#context.audit?.command(session, { entry, argv });
-    if ((entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(this.#context, entry, argv)) {
+    if (lacksScript(this.#context, entry, argv)) {
       const refusal = scriptRefusal(this.#context, entry, argv);
       if (refusal !== null) return refusal;
       if (!(await ensureScript(this.#context, entry, argv))) return NO_SCRIPT;
@@ -105,11 +105,9 @@ export class CommandExecutor {
 
   #submitSpecial(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): void {
     this.#context.audit?.command(session, { entry, argv });
-    if ((entry.bits & ANY_SCRIPT) !== 0) {
-      if (!isScriptKnown(this.#context, entry, argv)) {
-        this.#submitAfterScript(session, entry, argv);
-        return;
-      }
+    if (lacksScript(this.#context, entry, argv)) {
+      this.#submitAfterScript(session, entry, argv);
+      return;
     }
     const work = this.#specialWork(session, entry, argv, gate);
     session.appendWork(work);
@@ -123,7 +121,7 @@ export class CommandExecutor {
     const waitMs = entry.spec.waitMsOf?.(argv) ?? 0;
     if ((gate & ENTRY.lease) !== 0) return new KeepAliveWork(session, { entry, argv }, waitMs);
     return (entry.bits & ANY_SCRIPT) !== 0 && hasSender(session, entry)
-      ? new CallWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
+      ? new RewrittenWork(session, entry, argv, callOf(session, { user: session.user, entry, argv }, session.database))
       : new CommandWork(session, entry, data, argv, waitMs);
   }
 

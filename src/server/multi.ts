@@ -19,11 +19,11 @@ import { execAbortBecause, fail, genericError } from '../resp/errors.ts';
 import { bulkBytes, EncodedReply, ErrorReply, NULL_ARRAY, OK } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { callOf, checkedQueue, isLogin } from './access/session-access.ts';
-import { ANY_SCRIPT, ENTRY } from './command-entry.ts';
+import { ENTRY } from './command-entry.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { ANSWER_BYTES_MIN, EXEC_ANSWER_BYTES_MAX, TICK_ANSWER_BYTES, WATCHED_KEYS_MAX } from './limits.ts';
 import { recordCall, transactionRefusal } from './once.ts';
-import { ensureScript, isScriptKnown, loadScript, scriptRefusal } from './scripts/script-bodies.ts';
+import { ensureScript, lacksScript, loadScript, scriptRefusal } from './scripts/script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
 import { asExecRefusal, TransactionWork } from './session/pending.ts';
 import type { TransactionCalls } from './session/pending.ts';
@@ -83,7 +83,8 @@ export function execTransaction(
     // The executor records session commands when it runs them.
     for (const one of queued) if (one.entry.data !== null && !one.refusal) server.audit.command(session, one);
   }
-  if (calls.length < queued.length || !areScriptsKnown(session, queued)) {
+  const isLacking = ({ entry, argv, refusal }: QueuedCommand): boolean => !refusal && lacksScript(server, entry, argv);
+  if (calls.length < queued.length || queued.some(isLacking)) {
     session.runningTransaction = transaction;
     return execInSteps({ session, server }, queued, { guard, watched }).finally(() => {
       session.runningTransaction = null;
@@ -143,17 +144,6 @@ function guarded(guard: Call | null, calls: readonly Call[]): readonly Call[] {
   return guard === null ? calls : [guard, ...calls];
 }
 
-function areScriptsKnown(session: Session, queued: readonly QueuedCommand[]): boolean {
-  return queued.every(
-    ({ entry, argv, refusal = null }) =>
-      refusal !== null || !isScript(entry) || isScriptKnown(session.context, entry, argv),
-  );
-}
-
-function isScript(entry: CommandEntry): boolean {
-  return (entry.bits & ANY_SCRIPT) !== 0;
-}
-
 /**
  * An EXEC with session commands or unknown scripts: it fetches or loads the scripts first, and runs the session
  * commands last.
@@ -171,7 +161,7 @@ async function execInSteps(
     if (refusal !== null) continue;
     // A later EVALSHA of the same transaction may call the script that is loaded here.
     if (entry.session?.loadsScript === true) await loadScript(server, argv.at(-1) ?? Buffer.alloc(0));
-    if (!isScript(entry) || isScriptKnown(server, entry, argv)) continue;
+    if (!lacksScript(server, entry, argv)) continue;
     // A refused or unknown script is an error at its position, which its leader returns. If the catalogue fails, EXEC
     // fails.
     if (scriptRefusal(server, entry, argv) === null) await ensureScript(server, entry, argv);

@@ -1,7 +1,7 @@
 /**
  * EVAL and EVALSHA are evaluated at a leader that may never have seen the script; so the entry node makes sure that the
  * cluster-wide catalogue has the body before the command travels. For FCALL it makes sure that it knows the current
- * functions itself. (Hot path: `isScriptKnown` runs for each of them.)
+ * functions itself. (Hot path: `lacksScript` runs for each of them.)
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { scriptKeyCount } from '../../commands/scripts/scripts.ts';
@@ -13,34 +13,27 @@ import type { CommandEntry } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 
 /**
- * True if this node's copy of the catalogue has the script. Also true for a malformed command: its leader returns the
- * error.
+ * True if the command runs a script that this node's copy of the catalogue lacks. False for a malformed command: its
+ * leader returns the error.
  */
-export function isScriptKnown(
-  { cluster, scriptDigests }: Pick<ServerContext, 'cluster' | 'scriptDigests'>,
-  entry: CommandEntry,
-  argv: readonly Buffer[],
-): boolean {
+export function lacksScript(context: ServerContext, { bits }: CommandEntry, argv: readonly Buffer[]): boolean {
   const script = argv[1];
-  if (script === undefined) return true;
-  if ((entry.bits & ENTRY.functionCall) !== 0) {
-    return cluster.functions.isCurrent && cluster.functions.find(script.toString('latin1')) !== undefined;
+  if ((bits & ANY_SCRIPT) === 0 || script === undefined) return false;
+  const { cluster, scriptDigests } = context;
+  if ((bits & ENTRY.functionCall) !== 0) {
+    return !cluster.functions.isCurrent || cluster.functions.find(script.toString('latin1')) === undefined;
   }
-  if ((entry.bits & ENTRY.scriptDigest) !== 0) {
-    return script.length !== 40 || cluster.scripts.get(latin1Of(script).toLowerCase()) !== undefined;
+  if ((bits & ENTRY.scriptDigest) !== 0) {
+    return script.length === 40 && cluster.scripts.get(latin1Of(script).toLowerCase()) === undefined;
   }
-  return cluster.scripts.get(scriptDigests.of(script)) !== undefined;
+  return cluster.scripts.get(scriptDigests.of(script)) === undefined;
 }
 
 /**
  * True if the command writes, or its script might: a script without the flag `no-writes`, or one that this node does
  * not know.
  */
-export function mayWrite(
-  { cluster }: Pick<ServerContext, 'cluster'>,
-  entry: CommandEntry,
-  argv: readonly Buffer[],
-): boolean {
+export function mayWrite({ cluster }: ServerContext, entry: CommandEntry, argv: readonly Buffer[]): boolean {
   if (!entry.mayWrite || (entry.bits & ANY_SCRIPT) === 0) return entry.mayWrite;
   if ((entry.bits & ENTRY.functionCall) !== 0) {
     return cluster.functions.find(argv[1]?.toString('latin1') ?? '')?.called.flags.includes('no-writes') !== true;
@@ -55,7 +48,7 @@ export function mayWrite(
  * or a body that does not compile. Such a body leaves no trace in the catalogue. Null if there is nothing to object to.
  */
 export function scriptRefusal(
-  { compileScript, scriptDigests }: Pick<ServerContext, 'compileScript' | 'scriptDigests'>,
+  { compileScript, scriptDigests }: ServerContext,
   entry: CommandEntry,
   argv: readonly Buffer[],
 ): ErrorReply | null {
@@ -72,7 +65,7 @@ export function scriptRefusal(
  * Rejects with ReplyError.
  */
 export async function ensureScript(
-  { cluster }: Pick<ServerContext, 'cluster'>,
+  { cluster }: ServerContext,
   entry: CommandEntry,
   argv: readonly Buffer[],
 ): Promise<boolean> {
@@ -92,7 +85,7 @@ export async function ensureScript(
 
 /** Puts a script into the catalogue, if it compiles. Rejects with ReplyError. */
 export async function loadScript(
-  { cluster, compileScript, scriptDigests }: Pick<ServerContext, 'cluster' | 'compileScript' | 'scriptDigests'>,
+  { cluster, compileScript, scriptDigests }: ServerContext,
   body: Buffer,
 ): Promise<void> {
   if (compileScript(scriptDigests.of(body), body) === null) await cluster.scripts.load(body);

@@ -153,31 +153,18 @@ export class CommandWork extends ClusterSlot implements Call {
   }
 }
 
-/** A data command whose call differs from what the client has sent. */
-export class CallWork extends ClusterSlot {
-  readonly call: Call;
+/**
+ * A data command whose call differs from what the client has sent, or KAHUNA.ONCE with one command: a transaction that
+ * is answered with the reply of that command.
+ */
+export class RewrittenWork extends ClusterSlot {
+  readonly call: Call | null;
+  readonly transaction: TransactionCalls | null;
 
-  constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], call: Call) {
+  constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], what: Call | TransactionCalls) {
     super(session, entry, argv, 0);
-    this.call = call;
-  }
-
-  get transaction(): null {
-    return null;
-  }
-}
-
-/** KAHUNA.ONCE with one command: a transaction that is answered with the reply of that command. */
-export class OnceWork extends ClusterSlot {
-  readonly transaction: TransactionCalls;
-
-  constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], transaction: TransactionCalls) {
-    super(session, entry, argv, 0);
-    this.transaction = transaction;
-  }
-
-  get call(): null {
-    return null;
+    this.call = 'calls' in what ? null : what;
+    this.transaction = 'calls' in what ? what : null;
   }
 }
 

@@ -4,10 +4,9 @@ import { after, block, integer, many, optional, text } from '../../../commands/f
 import { commitSpec, guardSpec, outcomeSpec } from '../../../commands/once/once.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import { callOf } from '../../access/session-access.ts';
-import { ANY_SCRIPT } from '../../command-entry.ts';
 import { isInteractiveCommit, readOnce, recordCall } from '../../once.ts';
-import { ensureScript, isScriptKnown, scriptRefusal } from '../../scripts/script-bodies.ts';
-import { OnceWork, type TransactionCalls } from '../../session/pending.ts';
+import { ensureScript, lacksScript, scriptRefusal } from '../../scripts/script-bodies.ts';
+import { RewrittenWork, type TransactionCalls } from '../../session/pending.ts';
 import type { OnceId } from '../../session/queued-transaction.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { ANSWERED_LATER } from '../../session/session-reply.ts';
@@ -42,10 +41,9 @@ const once = sessionCommand({
     if (isInteractiveCommit(wrapped.entry)) return commitOnce(session, request, wrapped);
     server.audit?.command(session, wrapped);
     server.tracking.command(session, wrapped, true);
-    if ((wrapped.entry.bits & ANY_SCRIPT) !== 0 && !isScriptKnown(server, wrapped.entry, wrapped.argv))
-      return runAfterScript(session, request, wrapped);
+    if (lacksScript(server, wrapped.entry, wrapped.argv)) return runAfterScript(session, request, wrapped);
     const entry = mustExist(session.lastEntry, 'KAHUNA.ONCE is the command being run');
-    const work = new OnceWork(session, entry, argv, guarded(session, request, wrapped));
+    const work = new RewrittenWork(session, entry, argv, guarded(session, request, wrapped));
     session.appendWork(work);
     server.cluster.submit(work);
     return ANSWERED_LATER;
