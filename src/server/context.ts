@@ -22,7 +22,6 @@ import type { LiveSettings } from './live-settings.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import type { LatencyMonitor } from './observe/latency.ts';
 import type { StallRecorder } from './observe/stall-recorder.ts';
-import type { MemoryPeak } from './observe/memory-peak.ts';
 import type { CommandLog } from './observe/command-log.ts';
 import type { ServerStats } from './observe/stats.ts';
 import type { Pause } from './clients/pause.ts';
@@ -97,7 +96,8 @@ export interface ServerContext {
   /** The scripts and functions that run long on this node. */
   readonly pausedScripts: ReadonlySet<RunningScript>;
   readonly facts: ProcessFacts;
-  readonly memoryPeak: MemoryPeak;
+  /** The highest use of memory that the housekeeping or a report has seen. */
+  readonly memoryPeak: { bytes: number };
   /** The memory that the process had allocated when the server was built. */
   readonly startupBytes: number;
   /** Path of the configuration file; empty without one. */

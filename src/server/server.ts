@@ -40,7 +40,6 @@ import { AdminService } from './observe/admin-http.ts';
 import { allocatedBytesOf, unknownProcess } from './observe/process-info.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import { LatencyMonitor } from './observe/latency.ts';
-import { MemoryPeak } from './observe/memory-peak.ts';
 import { Monitors } from './observe/monitor.ts';
 import { CommandLog } from './observe/command-log.ts';
 import { StallRecorder } from './observe/stall-recorder.ts';
@@ -295,7 +294,7 @@ function buildComponents(
     loadLibrary: options.loadLibrary ?? (() => genericError('there are no functions here')),
     pausedScripts: options.pausedScripts ?? new Set(),
     facts: options.facts ?? unknownProcess,
-    memoryPeak: new MemoryPeak(),
+    memoryPeak: { bytes: 0 },
     startupBytes: allocatedBytesOf((options.facts ?? unknownProcess).memory()),
     configPath: options.configPath ?? '',
     rewriteConfiguration: rewriterOf(options, usersFile),

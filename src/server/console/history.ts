@@ -7,7 +7,7 @@
 import type { TimerHandle } from '../../base/platform.ts';
 import { memoryReport } from '../observe/memory-report.ts';
 import { hasServingLeader } from '../observe/partition-health.ts';
-import { HISTOGRAM_BUCKETS } from '../observe/stats.ts';
+import { HISTOGRAM_BUCKETS, quantileUsec } from '../observe/stats.ts';
 import type { ServerComponents } from '../server-components.ts';
 
 const INTERVAL_MS = 2_000;
@@ -115,17 +115,7 @@ function loadBetween(before: Counters, after: Counters): Omit<Sample, 'atMs' | '
   return {
     commands: perSecond(commands),
     errors: perSecond(errors),
-    medianUsec: quantile(counts, 0.5),
-    p99Usec: quantile(counts, 0.99),
+    medianUsec: quantileUsec(counts, 0.5),
+    p99Usec: quantileUsec(counts, 0.99),
   };
-}
-
-/** The upper bound of the bucket in microseconds; null if no command was answered. */
-function quantile(counts: readonly number[], share: number): number | null {
-  let left = share * counts.reduce((sum, count) => sum + count, 0);
-  for (const [bucket, count] of counts.entries()) {
-    if (count > 0 && left <= count) return 2 ** bucket;
-    left -= count;
-  }
-  return null;
 }

@@ -22,18 +22,9 @@ export interface LoggedCommand {
   readonly client: { readonly name: string; readonly connection: { readonly remoteAddress: string } };
 }
 
-interface Entry {
-  readonly id: number;
-  readonly wallSeconds: number;
-  readonly amount: number;
-  readonly argv: readonly string[];
-  readonly clientAddress: string;
-  readonly clientName: string;
-}
-
 export class CommandLog {
-  /** Newest first; at most `lengthMax` of the latest call of `record`. */
-  #entries: Entry[] = [];
+  /** As SLOWLOG GET answers them, newest first; at most `lengthMax` of the latest call of `record`. */
+  #entries: Reply[] = [];
   #nextId = 0;
   /** The second of the latest record, and how many were kept in it. */
   #second = 0;
@@ -62,14 +53,8 @@ export class CommandLog {
     // A note among the arguments, like those of Redis, keeps the format that clients parse.
     const steps = trace?.describe() ?? null;
     if (steps !== null) shown.push(`... (${steps})`);
-    this.#entries.unshift({
-      id: this.#nextId++,
-      wallSeconds,
-      amount: Math.round(amount),
-      argv: shown,
-      clientAddress: client.connection.remoteAddress,
-      clientName: client.name,
-    });
+    const { connection, name } = client;
+    this.#entries.unshift([this.#nextId++, wallSeconds, Math.round(amount), shown, connection.remoteAddress, name]);
     this.#entries.length = Math.min(this.#entries.length, lengthMax, SLOWLOG_ENTRIES_MAX);
   }
 
@@ -96,15 +81,7 @@ export class CommandLog {
 
   /** The newest `count` entries as SLOWLOG GET answers them; -1 = all. */
   reply(count: number): Reply {
-    const entries = count === -1 ? this.#entries : this.#entries.slice(0, count);
-    return entries.map((entry) => [
-      entry.id,
-      entry.wallSeconds,
-      entry.amount,
-      [...entry.argv],
-      entry.clientAddress,
-      entry.clientName,
-    ]);
+    return this.#entries.slice(0, count === -1 ? undefined : count);
   }
 }
 
@@ -121,25 +98,15 @@ export function replyBytes(reply: Reply): number {
 }
 
 /** As slowlogCreateEntry of Redis 7: at most 32 arguments of at most 128 bytes, and notes on what was left out. */
-function cutArguments(argv: readonly Uint8Array[], secrets: readonly number[]): string[] {
-  const count = Math.min(argv.length, SLOWLOG_ARGUMENTS_MAX);
-  const cut: string[] = [];
-  for (let i = 0; i < count; i++) {
-    if (count !== argv.length && i === count - 1) {
-      cut.push(`... (${argv.length - count + 1} more arguments)`);
-    } else if (secrets.includes(i)) {
-      cut.push('(redacted)');
-    } else {
-      cut.push(cutArgument(argv[i] ?? new Uint8Array(0)));
-    }
-  }
+function cutArguments(argv: readonly Buffer[], secrets: readonly number[]): string[] {
+  const count = argv.length > SLOWLOG_ARGUMENTS_MAX ? SLOWLOG_ARGUMENTS_MAX - 1 : argv.length;
+  const cut = argv.slice(0, count).map((word, i) => (secrets.includes(i) ? '(redacted)' : cutArgument(word)));
+  if (count < argv.length) cut.push(`... (${argv.length - count} more arguments)`);
   return cut;
 }
 
-function cutArgument(bytes: Uint8Array): string {
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, Math.min(bytes.length, SLOWLOG_ARGUMENT_BYTES_MAX)).toString(
-    'latin1',
-  );
+function cutArgument(bytes: Buffer): string {
+  const text = bytes.toString('latin1', 0, SLOWLOG_ARGUMENT_BYTES_MAX);
   const left = bytes.length - SLOWLOG_ARGUMENT_BYTES_MAX;
   return left > 0 ? `${text}... (${left} more bytes)` : text;
 }

@@ -10,6 +10,7 @@ import { type RoleAsker, roleFor, roleInfo } from '../sentinel/role.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { countBlocked } from './blocked-clients.ts';
 import { memoryReport, percentage, ratio } from './memory-report.ts';
+import { quantileUsec } from './stats.ts';
 
 export type InfoFields = readonly (readonly [name: string, value: string | number])[];
 
@@ -334,7 +335,8 @@ function latencyStats({ settings, table }: ServerComponents): InfoFields {
   const shares = settings.values['latency-tracking-info-percentiles'];
   return [...table.all()].flatMap(({ fullName, stats: counters }) => {
     if (!counters.isTimed) return [];
-    const shown = shares.map((percent) => `p${percent}=${counters.percentileUsec(percent / 100).toFixed(3)}`);
+    const usecAt = (percent: number): number => quantileUsec(counters.histogram ?? [], percent / 100) ?? 0;
+    const shown = shares.map((percent) => `p${percent}=${usecAt(percent).toFixed(3)}`);
     return [[`latency_percentiles_usec_${fullName}`, shown.join(',')] as const];
   });
 }

@@ -12,25 +12,17 @@ export interface LatencySample {
 export interface LatencyEvent {
   readonly name: string;
   /** Oldest first. */
-  readonly samples: readonly LatencySample[];
-  readonly maxMs: number;
-}
-
-interface Series {
-  samples: LatencySample[];
+  readonly samples: LatencySample[];
   maxMs: number;
 }
 
 export class LatencyMonitor {
-  readonly #series = new Map<string, Series>();
+  readonly #series = new Map<string, LatencyEvent>();
 
   /** The caller has checked the threshold. */
   record(event: string, latencyMs: number, wallSeconds: number): void {
-    let series = this.#series.get(event);
-    if (series === undefined) {
-      series = { samples: [], maxMs: 0 };
-      this.#series.set(event, series);
-    }
+    const series = this.#series.get(event) ?? { name: event, samples: [], maxMs: 0 };
+    this.#series.set(event, series);
     const rounded = Math.round(latencyMs);
     series.maxMs = Math.max(series.maxMs, rounded);
     const last = series.samples.at(-1);
@@ -43,23 +35,16 @@ export class LatencyMonitor {
   }
 
   events(): LatencyEvent[] {
-    return [...this.#series].map(([name, series]) => ({ name, samples: series.samples, maxMs: series.maxMs }));
+    return [...this.#series.values()];
   }
 
   event(name: string): LatencyEvent | undefined {
-    const series = this.#series.get(name);
-    return series === undefined ? undefined : { name, samples: series.samples, maxMs: series.maxMs };
+    return this.#series.get(name);
   }
 
   /** Number of events that were forgotten; without names all are. */
   reset(names: readonly string[]): number {
-    if (names.length === 0) {
-      const count = this.#series.size;
-      this.#series.clear();
-      return count;
-    }
-    let count = 0;
-    for (const name of names) if (this.#series.delete(name)) count++;
-    return count;
+    const chosen = names.length === 0 ? [...this.#series.keys()] : names;
+    return chosen.filter((name) => this.#series.delete(name)).length;
   }
 }

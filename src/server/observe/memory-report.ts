@@ -53,7 +53,8 @@ export interface MemoryReport {
 
 /** Notes the present use, so that a peak between two reports is seen. It visits no replica, so it omits their logs. */
 export function seeMemory(context: ServerContext): void {
-  context.memoryPeak.see(usedBytesOf(context, context.cluster.residentBytes, 0));
+  const { cluster, memoryPeak } = context;
+  memoryPeak.bytes = Math.max(memoryPeak.bytes, usedBytesOf(context, cluster.residentBytes, 0));
 }
 
 function usedBytesOf(context: ServerContext, cachedBytes: number, otherBytes: number): number {
@@ -80,7 +81,7 @@ export function memoryReport(context: ServerContext): MemoryReport {
   const { libraries } = cluster.functions;
   const otherBytes = sums.logBytes + cluster.ephemeral.usedBytes + scripts.memoryBytes + libraries.codeBytes;
   const usedBytes = usedBytesOf(context, sums.cachedBytes, otherBytes);
-  memoryPeak.see(usedBytes);
+  memoryPeak.bytes = Math.max(memoryPeak.bytes, usedBytes);
   const datasetBytes = Math.max(0, sums.cachedBytes - sums.residentKeys * PACKED_KEY_BYTES);
   return {
     ...sums,

@@ -72,20 +72,17 @@ export class CommandStats {
     this.rejected = 0;
     this.failed = 0;
   }
+}
 
-  /** Upper bound in µs of the bucket in which the given share (0 … 1) of the calls is reached; 0 without calls. */
-  percentileUsec(share: number): number {
-    if (this.histogram === null) return 0;
-    let total = 0;
-    for (const count of this.histogram) total += count;
-    const wanted = Math.max(1, Math.ceil(total * share));
-    let seen = 0;
-    for (let i = 0; i < HISTOGRAM_BUCKETS; i++) {
-      seen += this.histogram[i] ?? 0;
-      if (seen >= wanted) return 2 ** i;
-    }
-    return 2 ** (HISTOGRAM_BUCKETS - 1);
+/** Upper bound in µs of the bucket in which the given share (0 … 1) of the calls is reached; null without calls. */
+export function quantileUsec(histogram: Iterable<number>, share: number): number | null {
+  const counts = [...histogram];
+  let left = share * counts.reduce((sum, count) => sum + count, 0);
+  for (const [bucket, count] of counts.entries()) {
+    if (count > 0 && left <= count) return 2 ** bucket;
+    left -= count;
   }
+  return null;
 }
 
 export interface Rates {
@@ -155,24 +152,9 @@ export class ServerStats {
     return this.#rates;
   }
 
-  /** CONFIG RESETSTAT. */
+  /** CONFIG RESETSTAT: all public fields but the peak of clients get their first values. */
   reset(): void {
-    this.commandsProcessed = 0;
-    this.connectionsReceived = 0;
-    this.connectionsRejected = 0;
-    this.acceptFailures = 0;
-    this.inputBytes = 0;
-    this.outputBytes = 0;
-    this.errorReplies = 0;
-    this.protocolErrors = 0;
-    this.outputLimitDisconnects = 0;
-    this.idleDisconnects = 0;
-    this.clientsClosedForMemory = 0;
-    this.sessionFailures = 0;
-    this.authFailures = 0;
-    this.fencedRequests = 0;
-    this.accessDenied = { command: 0, key: 0, channel: 0 };
-    this.errorsByPrefix.clear();
+    Object.assign(this, new ServerStats(), { clientsPeak: this.clientsPeak });
     this.#sampledAtMs = 0;
     this.#rates = { opsPerSecond: 0, inputKbps: 0, outputKbps: 0 };
   }
