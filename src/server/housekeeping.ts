@@ -1,36 +1,20 @@
 /** Runs the server's periodic checks, once a second. */
-import type { TimerHandle } from '../base/platform.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from './limits.ts';
 import { seeMemory } from './observe/memory-report.ts';
 import type { ServerComponents } from './server-components.ts';
 
-export class Housekeeping {
-  readonly #server: ServerComponents;
-  #timer: TimerHandle | null = null;
-
-  constructor(server: ServerComponents) {
-    this.#server = server;
-  }
-
-  start(): void {
-    this.#timer = this.#server.platform.timers.after(HOUSEKEEPING_INTERVAL_MS, () => {
-      this.#run();
-      this.start();
-    });
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
-  }
-
-  #run(): void {
-    const { clients, gate, platform, stats, tracking } = this.#server;
+/** Returns the function that stops them. */
+export function startHousekeeping(server: ServerComponents): () => void {
+  const { clients, gate, platform, stats, tracking } = server;
+  const run = (): void => {
     const nowMs = platform.clock.monotonicMs();
     gate.maybeEndLoading();
     stats.sample(nowMs);
     clients.sweep(nowMs);
     tracking.tick();
-    seeMemory(this.#server);
-  }
+    seeMemory(server);
+    timer = platform.timers.after(HOUSEKEEPING_INTERVAL_MS, run);
+  };
+  let timer = platform.timers.after(HOUSEKEEPING_INTERVAL_MS, run);
+  return () => timer.cancel();
 }

@@ -8,7 +8,6 @@ import { clientBytesMax } from '../config/effective-limits.ts';
 import type { SettingValues } from '../config/settings.ts';
 import type { RequestLimits } from '../resp/requests.ts';
 import { CLIENTS_BYTES_DEFAULT } from './limits.ts';
-import type { OutputLimit } from './clients/output-guard.ts';
 
 export class LiveSettings implements RequestLimits {
   bulkBytesMax = 0;
@@ -17,13 +16,6 @@ export class LiveSettings implements RequestLimits {
   /** Bound on the memory of all clients together. */
   clientBytesMax = CLIENTS_BYTES_DEFAULT;
   commandTimeoutMs = 0;
-  /** 0 = idle clients stay. */
-  idleTimeoutMs = 0;
-  outputLimitNormal: OutputLimit = { hardBytes: 0, softBytes: 0, softSeconds: 0 };
-  outputLimitPubsub: OutputLimit = { hardBytes: 0, softBytes: 0, softSeconds: 0 };
-  /** Commands that take at least this long are logged, µs; -1 = none. */
-  slowLogUsec = -1;
-  slowLogLengthMax = 0;
   /** Requests and replies of at least this size are logged; Infinity = none. */
   largeRequestBytes = Number.POSITIVE_INFINITY;
   largeReplyBytes = Number.POSITIVE_INFINITY;
@@ -50,16 +42,11 @@ export class LiveSettings implements RequestLimits {
     this.clientBytesMax = chosenBytes ?? Math.min(CLIENTS_BYTES_DEFAULT, this.#shares.clientBytes);
     this.requestBytesMax = Math.max(this.#shares.requestBytes, Math.floor((chosenBytes ?? 0) / 2));
     this.commandTimeoutMs = values['command-timeout'];
-    this.idleTimeoutMs = values.timeout * 1000;
-    this.outputLimitNormal = values['client-output-buffer-limit'].normal;
-    this.outputLimitPubsub = values['client-output-buffer-limit'].pubsub;
-    this.slowLogUsec = values['slowlog-log-slower-than'];
-    this.slowLogLengthMax = values['slowlog-max-len'];
     this.largeRequestBytes = thresholdOf(values['commandlog-request-larger-than']);
     this.largeReplyBytes = thresholdOf(values['commandlog-reply-larger-than']);
     this.latencyThresholdMs = values['latency-monitor-threshold'];
     this.slowestOrdinaryUsec = Math.min(
-      thresholdOf(this.slowLogUsec),
+      thresholdOf(values['slowlog-log-slower-than']),
       this.latencyThresholdMs === 0 ? Number.POSITIVE_INFINITY : this.latencyThresholdMs * 1000,
     );
   }

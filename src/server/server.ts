@@ -1,7 +1,6 @@
 /**
  * Builds the server above the sockets: the part that clients see, over a Cluster that the caller has built.
  */
-import { mustExist } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import type { Platform } from '../base/platform.ts';
 import type { Cluster } from '../cluster/api.ts';
@@ -33,7 +32,7 @@ import { RequestChecks } from './request-checks.ts';
 import { ServerGate } from './server-gate.ts';
 import { sessionCommands } from './session-commands/all.ts';
 import { ownReport } from './health/node-reports.ts';
-import { Housekeeping } from './housekeeping.ts';
+import { startHousekeeping } from './housekeeping.ts';
 import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';
 import { AdminService } from './observe/admin-http.ts';
@@ -126,7 +125,7 @@ export function createServer(options: ServerOptions): Server {
   });
   const listener = new ClientListener(context);
   const admin = new AdminService(withAdminNetwork(context));
-  const housekeeping = new Housekeeping(context);
+  let stopHousekeeping: (() => void) | undefined;
   options.cluster.reports.attach(() => ownReport(context));
   return {
     context,
@@ -146,7 +145,7 @@ export function createServer(options: ServerOptions): Server {
         await admin.close();
         throw error;
       }
-      housekeeping.start();
+      stopHousekeeping = startHousekeeping(context);
       context.sentinel.start();
     },
     finish: async (timeoutMs) => {
@@ -160,7 +159,7 @@ export function createServer(options: ServerOptions): Server {
       await Promise.all([context.backupJobs.close(), drain()]);
     },
     close: async () => {
-      housekeeping.stop();
+      stopHousekeeping?.();
       context.sentinel.close();
       const stopping = context.backupJobs.close();
       context.usersFile.close();
@@ -186,7 +185,7 @@ function buildComponents(
 ): ServerComponents {
   const { platform, settings, auditOutput = null } = options;
   const monitors = new Monitors();
-  const clients = new Clients(options.cluster.self.id, monitors);
+  const clients = new Clients(options.cluster.self.id, monitors, () => server);
   const remoteClients = new RemoteClients(options.cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {
     gate.update();
@@ -314,7 +313,6 @@ function buildComponents(
   const server: ServerComponents = { ...context, recorder, executor, dispatcher };
   options.cluster.pubsub.onScriptReads = (reads) => server.tracking.scriptHasRead(reads);
   settings.onChange('tracking-table-max-keys', () => server.tracking.limitChanged());
-  clients.attach(server);
   return server;
 }
 
@@ -322,9 +320,8 @@ const acceptAnyScript: CompileScript = () => null;
 
 /** CONFIG REWRITE: the file as it is now, with the settings in force. */
 function rewriterOf(options: ServerOptions, usersFile: UsersFile): (() => Promise<void>) | null {
-  const { configPath, platform, settings, cluster } = options;
-  if (configPath === undefined || configPath === '') return null;
-  const path = mustExist(configPath, 'a configuration file has a path');
+  const { configPath: path = '', platform, settings, cluster } = options;
+  if (path === '') return null;
   return async () => {
     const content = await platform.disk.readFile(path);
     const { values } = settings;

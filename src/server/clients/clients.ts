@@ -1,5 +1,4 @@
 /** The registry of this node's client sessions, by id, and the operations on several of them. */
-import { mustExist } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Connection } from '../../base/platform.ts';
 import { hasHeadroom } from '../access/logins.ts';
@@ -14,21 +13,18 @@ import { STALL } from '../session/stall.ts';
 export class Clients {
   readonly #sessions = new Map<number, Session>();
   readonly #monitors: Monitors;
-  #context: SessionServer | null = null;
+  readonly #server: () => SessionServer;
   /** Sessions whose connection still exists, those that are closing too. */
   readonly #open = new Set<Session>();
   #onAllGone: (() => void) | null = null;
   readonly #node: NodeId;
   #lastId = 0;
 
-  constructor(node: NodeId, monitors: Monitors) {
+  /** `server` is called only when the server that holds this object is complete. */
+  constructor(node: NodeId, monitors: Monitors, server: () => SessionServer) {
     this.#node = node;
     this.#monitors = monitors;
-  }
-
-  /** Called once, when the server that holds this object is complete. */
-  attach(context: SessionServer): void {
-    this.#context = context;
+    this.#server = server;
   }
 
   get count(): number {
@@ -42,12 +38,12 @@ export class Clients {
 
   /** `maxclients`, as far as the operating system has descriptors for them. */
   get countMax(): number {
-    const { facts, settings } = mustExist(this.#context, 'clients are counted before the server is built');
+    const { facts, settings } = this.#server();
     return Math.min(settings.values.maxclients, facts.clientsMax);
   }
 
   open(connection: Connection): Session {
-    const context = mustExist(this.#context, 'clients are opened before the server is built');
+    const context = this.#server();
     do this.#lastId = nextClientId(this.#node, this.#lastId);
     while (this.#sessions.has(this.#lastId));
     const session = new Session(context, connection, this.#lastId);
@@ -109,8 +105,8 @@ export class Clients {
 
   /** Closes clients that were idle for longer than `timeout`, and those that do not read their replies. */
   sweep(nowMs: number): void {
-    const context = mustExist(this.#context, 'clients are swept before the server is built');
-    const idleMsMax = context.live.idleTimeoutMs;
+    const context = this.#server();
+    const idleMsMax = context.settings.values.timeout * 1000;
     for (const session of this.#sessions.values()) {
       const mayBeIdle = session.isMonitor || session.subscriptions !== null || (session.keptLeases?.count ?? 0) > 0;
       if (idleMsMax > 0 && session.isQuiet && !mayBeIdle && nowMs - session.lastActiveMs > idleMsMax) {
@@ -127,7 +123,7 @@ export class Clients {
 
   /** Ends all connections: each client may read the replies that are ready, for at most LINGER_MS. */
   closeAll(): Promise<void> {
-    const { timers } = mustExist(this.#context, 'clients are closed before the server is built').platform;
+    const { timers } = this.#server().platform;
     for (const session of [...this.#sessions.values()]) session.shut();
     return new Promise((resolve) => {
       const timer = timers.after(LINGER_MS, () => {

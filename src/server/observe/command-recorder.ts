@@ -122,12 +122,13 @@ export class CommandRecorder {
     // The wait of a blocking command is no slowness, and this node cannot tell it from the rest.
     const mayWait = (entry.spec.waitMsOf?.(argv) ?? 0) > 0;
     const usec = mayWait ? 0 : tookUsec;
-    const { live, platform, slowLog, latency } = this.#context;
+    const { live, platform, settings, slowLog, latency } = this.#context;
     const wallSeconds = Math.floor(platform.clock.wallMs() / 1000);
-    const isLogged = live.slowLogUsec >= 0 && usec >= live.slowLogUsec;
+    const { 'slowlog-log-slower-than': slowUsec, 'slowlog-max-len': lengthMax } = settings.values;
+    const isLogged = slowUsec >= 0 && usec >= slowUsec;
     const command = { wallSeconds, amount: usec, entry, argv, trace, client };
-    if (isLogged && mayWait) slowLog.recordWoken(command, live.slowLogLengthMax);
-    else if (isLogged) slowLog.record(command, live.slowLogLengthMax);
+    if (isLogged && mayWait) slowLog.recordWoken(command, lengthMax);
+    else if (isLogged) slowLog.record(command, lengthMax);
     if (live.latencyThresholdMs > 0 && usec >= live.latencyThresholdMs * 1000) {
       latency.record('command', usec / 1000, wallSeconds);
     }

@@ -275,13 +275,7 @@ export class Sentinel {
     const leaving = this.#movableClients();
     const all = (): readonly Session[] => leaving.filter((session) => !session.isClosed);
     log.info('disconnects its clients, so that they ask Sentinel for another node', { clients: leaving.length });
-    const remaining = {
-      all,
-      get count() {
-        return all().length;
-      },
-    };
-    await new ClientDrain({ platform, cluster, clients: remaining }).letAllGo(SENTINEL_DISCONNECT_MS);
+    await new ClientDrain({ platform, cluster, clients: { all } }).letAllGo(SENTINEL_DISCONNECT_MS);
   }
 
   #movableClients(): readonly Session[] {

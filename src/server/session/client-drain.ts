@@ -28,7 +28,7 @@ const NO_MAJORITY_MS = 2_000;
 export interface ClientDrainHost {
   readonly platform: { readonly clock: Clock; readonly timers: Timers };
   readonly cluster: Pick<Cluster, 'isReady' | 'nodes' | 'partitions'>;
-  readonly clients: { readonly count: number; all(): Iterable<Session> };
+  readonly clients: { all(): Iterable<Session> };
 }
 
 export class ClientDrain {
@@ -54,7 +54,7 @@ export class ClientDrain {
       if (cluster.isReady || canElectLeaders(cluster)) readyMs = nowMs;
       if (nowMs - startMs >= timeoutMs || nowMs - readyMs >= NO_MAJORITY_MS) return;
       for (const session of [...clients.all()]) this.#letGo(session, nowMs, nowMs - startMs);
-      if (clients.count === 0) return;
+      if ([...clients.all()].length === 0) return;
       await sleep(platform, LOOK_MS);
     }
   }

@@ -3,6 +3,7 @@
  * output. (Hot path: `buffer` runs once per reply.)
  */
 import type { Connection } from '../../base/platform.ts';
+import type { OutputLimit } from '../../config/kinds.ts';
 import type { ReplyBuffer } from '../../resp/encode.ts';
 import type { ServerContext } from '../context.ts';
 import {
@@ -11,7 +12,6 @@ import {
   OUTPUT_UNAUTHENTICATED_BYTES,
   REPLY_PEAK_MS,
 } from '../limits.ts';
-import { OutputGuard, type OutputLimit } from '../clients/output-guard.ts';
 import type { SessionState } from './session-state.ts';
 
 const UNAUTHENTICATED: OutputLimit = { hardBytes: OUTPUT_UNAUTHENTICATED_BYTES, softBytes: 0, softSeconds: 0 };
@@ -19,7 +19,8 @@ const UNAUTHENTICATED: OutputLimit = { hardBytes: OUTPUT_UNAUTHENTICATED_BYTES, 
 export class ClientOutput {
   readonly #context: ServerContext;
   readonly #connection: Connection;
-  readonly #guard = new OutputGuard();
+  /** Monotonic ms since which the soft limit is exceeded; -1 = it is not. */
+  #softSinceMs = -1;
   /** Borrowed from the first reply of a tick to its end. */
   #buffer: ReplyBuffer | null = null;
   /** Most bytes that one flush of the last seconds has sent. */
@@ -95,17 +96,24 @@ export class ClientOutput {
 
   /** The client has read everything. */
   drained(): void {
-    this.#guard.drained();
+    this.#softSinceMs = -1;
   }
 
-  /** The limit that `bytes` of unread output exceed, or null. */
-  brokenLimit(bytes: number, client: SessionState, nowMs: number): ReturnType<OutputGuard['judge']> {
-    const { outputLimitNormal, outputLimitPubsub } = this.#context.live;
-    const ordinary = client.subscriptions === null ? outputLimitNormal : outputLimitPubsub;
+  /**
+   * The limit that `bytes` of unread output exceed, or null. A limit of `client-output-buffer-limit` that is 0 does not
+   * apply. The soft one is broken if `softBytes` are exceeded for `softSeconds` without a break.
+   */
+  brokenLimit(bytes: number, client: SessionState, nowMs: number): 'hard' | 'soft' | 'ceiling' | null {
+    const { normal, pubsub } = this.#context.settings.values['client-output-buffer-limit'];
+    const ordinary = client.subscriptions === null ? normal : pubsub;
     const limit = client.isAuthenticated ? ordinary : UNAUTHENTICATED;
-    return this.#guard.judge(bytes, limit, {
-      nowMs,
-      ceilingBytes: client.isMonitor ? MONITOR_OUTPUT_BYTES_MAX : OUTPUT_CEILING_BYTES,
-    });
+    if (limit.hardBytes > 0 && bytes > limit.hardBytes) return 'hard';
+    if (bytes > (client.isMonitor ? MONITOR_OUTPUT_BYTES_MAX : OUTPUT_CEILING_BYTES)) return 'ceiling';
+    if (limit.softBytes === 0 || bytes <= limit.softBytes) {
+      this.#softSinceMs = -1;
+      return null;
+    }
+    if (this.#softSinceMs === -1) this.#softSinceMs = nowMs;
+    return nowMs - this.#softSinceMs > limit.softSeconds * 1000 ? 'soft' : null;
   }
 }
