@@ -1,15 +1,18 @@
 /** Reading the arguments of session commands. Texts are latin1: one character per byte. */
+import type { Timestamp } from '../base/ids.ts';
 import {
+  BAD_TIMESTAMP,
   DB_OUT_OF_RANGE,
+  fail,
   INVALID_TIMEOUT,
   NEGATIVE_TIMEOUT,
   NOT_AN_INTEGER,
+  rangeError,
   SYNTAX_ERROR,
   TIMEOUT_OUT_OF_RANGE,
-  fail,
-  rangeError,
 } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
+import { parseInt64 } from '../values/integer.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 
 /** Durable databases of SELECT: 0 to 15. */
@@ -47,10 +50,14 @@ export function mustIntegerAt(argv: readonly Buffer[], index: number, error: Err
   return maybeInteger(textAt(argv, index)) ?? fail(error);
 }
 
-/** An integer of 32 bits. Throws ReplyError with `error`, or as getIntFromObjectOrReply of Redis does without one. */
-function mustIntAt(argv: readonly Buffer[], index: number, error?: ErrorReply): number {
-  const value = mustIntegerAt(argv, index, error);
-  return value < INT_MIN || value > INT_MAX ? fail(error ?? rangeError(INT_MIN, INT_MAX)) : value;
+/** An integer from `least` to `most`. Throws ReplyError with `error` for anything else, or if the word is missing. */
+export function mustIntegerIn(word: Buffer | undefined, least: number, most: number, error: ErrorReply): number {
+  const value = word && parseInt64(word);
+  return typeof value === 'number' && value >= least && value <= most ? value : fail(error);
+}
+
+export function mustTimestamp(word: Buffer | undefined): Timestamp {
+  return mustIntegerIn(word, 1, Infinity, BAD_TIMESTAMP);
 }
 
 /** The database that SELECT would choose, or undefined if it would fail. */
@@ -61,7 +68,9 @@ export function selectedDatabase(argv: readonly Buffer[]): number | undefined {
 }
 
 export function mustDatabase(argv: readonly Buffer[]): number {
-  mustIntAt(argv, 1);
+  // Redis reads an integer of 32 bits first (getIntFromObjectOrReply).
+  const number = mustIntegerAt(argv, 1);
+  if (number < INT_MIN || number > INT_MAX) fail(rangeError(INT_MIN, INT_MAX));
   return selectedDatabase(argv) ?? fail(DB_OUT_OF_RANGE);
 }
 

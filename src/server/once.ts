@@ -12,9 +12,8 @@ import { ONCE_REQUEST } from '../commands/once/once.ts';
 import { RECORD_TTL_MS_MAX, recordKey } from '../commands/once/record.ts';
 import { AS_OF_READ_ONLY, fail, notEphemeral, unknownCommand, unknownSubcommand, wrongArity } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
-import { parseInt64 } from '../values/integer.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
-import { textAt } from './arguments.ts';
+import { mustIntegerIn, textAt } from './arguments.ts';
 import { type CommandEntry, ENTRY } from './command-entry.ts';
 import type { CommandTable } from './command-table.ts';
 import { ONCE_ID_BYTES_MAX, ONCE_TTL_DEFAULT_MS } from './limits.ts';
@@ -25,10 +24,8 @@ import { type Request, wrappedAt } from './wrapped-command.ts';
 const ONCE_NEEDS_COMMAND = new ErrorReply('ERR KAHUNA.ONCE needs a command outside MULTI');
 const ONCE_TWICE = new ErrorReply('ERR KAHUNA.ONCE covers the whole transaction, and can occur only once in it');
 const ONCE_IN_TRANSACTION = new ErrorReply('ERR KAHUNA.ONCE takes only KAHUNA.TX COMMIT while a transaction is open');
-const badOnceId = (bytesMax: number): ErrorReply =>
-  new ErrorReply(`ERR KAHUNA.ONCE needs an id of 1 to ${bytesMax} bytes`);
-const badOnceTtl = (msMax: number): ErrorReply =>
-  new ErrorReply(`ERR KAHUNA.ONCE needs a PX of 1 to ${msMax} milliseconds`);
+const BAD_ID = new ErrorReply(`ERR KAHUNA.ONCE needs an id of 1 to ${ONCE_ID_BYTES_MAX} bytes`);
+const BAD_TTL = new ErrorReply(`ERR KAHUNA.ONCE needs a PX of 1 to ${RECORD_TTL_MS_MAX} milliseconds`);
 const onceNeedsWrite = (command: string): ErrorReply =>
   new ErrorReply(`ERR KAHUNA.ONCE takes a command that writes keys, locks or sequences, which '${command}' does not`);
 const onceCannotWait = (command: string): ErrorReply =>
@@ -54,10 +51,9 @@ export function readOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequ
 
 function parseOnce(table: CommandTable, argv: readonly Buffer[]): OnceRequest {
   const idBytes = argv[1]?.length ?? 0;
-  if (idBytes < 1 || idBytes > ONCE_ID_BYTES_MAX) fail(badOnceId(ONCE_ID_BYTES_MAX));
+  if (idBytes < 1 || idBytes > ONCE_ID_BYTES_MAX) fail(BAD_ID);
   const at = wrappedAt(argv);
-  const ttlMs = at === 2 ? ONCE_TTL_DEFAULT_MS : parseInt64(argv[3] ?? Buffer.alloc(0));
-  if (typeof ttlMs !== 'number' || ttlMs < 1 || ttlMs > RECORD_TTL_MS_MAX) return fail(badOnceTtl(RECORD_TTL_MS_MAX));
+  const ttlMs = at === 2 ? ONCE_TTL_DEFAULT_MS : mustIntegerIn(argv[3], 1, RECORD_TTL_MS_MAX, BAD_TTL);
   return {
     id: textAt(argv, 1),
     ttlMs,

@@ -15,7 +15,7 @@ import { after, block, integer, oneOf, optional, pattern, text, token } from '..
 import { scan as scanCommand } from '../../commands/keys/scans.ts';
 import { answerTooLarge, fail, SYNTAX_ERROR, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.ts';
-import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
+import { mustIntegerAt, mustIntegerIn, textAt, upperAt } from '../arguments.ts';
 import { partitionsFor } from '../own-slots.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';
@@ -80,8 +80,7 @@ function isSlot(slot: number): boolean {
 }
 
 function mustSlotAt(argv: readonly Buffer[], index: number): Slot {
-  const slot = mustIntegerAt(argv, index, SLOT_OUT_OF_RANGE);
-  return isSlot(slot) ? slot : fail(SLOT_OUT_OF_RANGE);
+  return mustIntegerIn(argv[index], 0, SLOT_COUNT - 1, SLOT_OUT_OF_RANGE);
 }
 
 const countKeysInSlot = sessionCommand({
@@ -178,16 +177,11 @@ function readOrder(argv: readonly Buffer[]): { readonly sign: 1 | -1; readonly l
     const word = upperAt(argv, at);
     const isLimit = word === 'LIMIT' && at + 1 < argv.length;
     if (!isLimit && word !== 'ASC' && word !== 'DESC') fail(SYNTAX_ERROR);
-    const value = isLimit ? mustLimitAt(argv, ++at) : Number(word === 'ASC');
+    const value = isLimit ? mustIntegerIn(argv[++at], 1, SLOT_COUNT, SLOT_LIMIT_RANGE) : Number(word === 'ASC');
     if (given.has(isLimit ? 'limit' : 'sign')) fail(SLOT_FILTER_TWICE);
     given.set(isLimit ? 'limit' : 'sign', value);
   }
   return { sign: given.get('sign') === 1 ? 1 : -1, limit: given.get('limit') ?? SLOT_COUNT };
-}
-
-function mustLimitAt(argv: readonly Buffer[], index: number): number {
-  const limit = mustIntegerAt(argv, index, SLOT_LIMIT_RANGE);
-  return limit >= 1 && limit <= SLOT_COUNT ? limit : fail(SLOT_LIMIT_RANGE);
 }
 
 export const slotKeyCommands = [countKeysInSlot, getKeysInSlot, slotStats] as const;

@@ -23,13 +23,11 @@ import type { Session } from './session.ts';
 
 const OTHER_KEPT_TTL = new ErrorReply('ERR This connection keeps the lease alive with another PX');
 
-function badKeptTtl(minMs: number, maxMs: number): ErrorReply {
-  return new ErrorReply(`ERR With KEEPALIVE, PX must be from ${minMs} to ${maxMs}`);
-}
+const BAD_KEPT_TTL = new ErrorReply(`ERR With KEEPALIVE, PX must be from ${KEPT_TTL_MS_MIN} to ${KEPT_TTL_MS_MAX}`);
 
-function keptNameTooLong({ owner }: LeaseName, bytesMax: number): ErrorReply {
+function keptNameTooLong({ owner }: LeaseName): ErrorReply {
   const subject = owner === '' ? 'a key may' : 'a resource and an owner may each';
-  return new ErrorReply(`ERR With KEEPALIVE, ${subject} have at most ${bytesMax} bytes`);
+  return new ErrorReply(`ERR With KEEPALIVE, ${subject} have at most ${KEPT_NAME_BYTES_MAX} bytes`);
 }
 
 function tooManyKeptLeases(holder: 'connection' | 'node', countMax: number): ErrorReply {
@@ -64,9 +62,9 @@ export function admitLeaseRequest(session: Session, { entry, argv }: Request, is
 }
 
 function limitRefusal({ keptLeases, context }: Session, { names }: LeaseRequest, ttlMs: number): ErrorReply | null {
-  if (ttlMs < KEPT_TTL_MS_MIN || ttlMs > KEPT_TTL_MS_MAX) return badKeptTtl(KEPT_TTL_MS_MIN, KEPT_TTL_MS_MAX);
+  if (ttlMs < KEPT_TTL_MS_MIN || ttlMs > KEPT_TTL_MS_MAX) return BAD_KEPT_TTL;
   const long = names.find(({ resource, owner }) => Math.max(resource.length, owner.length) > KEPT_NAME_BYTES_MAX);
-  if (long !== undefined) return keptNameTooLong(long, KEPT_NAME_BYTES_MAX);
+  if (long !== undefined) return keptNameTooLong(long);
   const newCount = names.filter((name) => keptLeases?.ttlOf(name) === undefined).length;
   if (Math.max(names.length, (keptLeases?.count ?? 0) + newCount) > KEPT_LEASES_OF_CLIENT_MAX) {
     return tooManyKeptLeases('connection', KEPT_LEASES_OF_CLIENT_MAX);

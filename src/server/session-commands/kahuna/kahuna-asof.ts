@@ -1,9 +1,8 @@
 /** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/past/as-of-reads.ts). */
 import { integer, oneOf, token } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, mustNotBeFuture, AS_OF_BUSY } from '../../../resp/errors.ts';
+import { fail, mustNotBeFuture, AS_OF_BUSY } from '../../../resp/errors.ts';
 import { OK, type Reply } from '../../../resp/reply.ts';
-import { parseInt64 } from '../../../values/integer.ts';
-import { upperAt } from '../../arguments.ts';
+import { mustTimestamp, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
 
@@ -17,16 +16,15 @@ const asof = sessionCommand({
   args: [oneOf('moment', integer('timestamp'), token('OFF'))],
   isAfterEarlier: true,
   run: (session, argv): Reply | Promise<Reply> => {
-    if (upperAt(argv, 1) !== 'OFF') return choose(session, argv[1] ?? Buffer.alloc(0));
+    if (upperAt(argv, 1) !== 'OFF') return choose(session, argv[1]);
     session.setAsOf(0);
     return OK;
   },
 });
 
 /** Refuses a timestamp that no partition has passed yet: writes may still be committed at it. */
-async function choose(session: Session, word: Buffer): Promise<Reply> {
-  const at = parseInt64(word);
-  if (typeof at !== 'number' || at < 1) return fail(BAD_TIMESTAMP);
+async function choose(session: Session, word: Buffer | undefined): Promise<Reply> {
+  const at = mustTimestamp(word);
   if (session.openTransaction !== null || session.watched.length > 0) return fail(AS_OF_BUSY);
   const now = await session.context.cluster.calls.latestTimestamp();
   mustNotBeFuture(at, now);

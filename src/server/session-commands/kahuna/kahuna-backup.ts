@@ -3,12 +3,10 @@
  * sub-commands that store it.
  */
 import { msOfTimestamp } from '../../../base/hlc.ts';
-import type { Timestamp } from '../../../base/ids.ts';
 import { integer, text } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, SYNTAX_ERROR } from '../../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import { parseInt64Text } from '../../../values/integer.ts';
-import { textAt } from '../../arguments.ts';
+import { mustTimestamp, textAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';
@@ -46,7 +44,7 @@ const page = sessionCommand({
   valueArguments: 'last',
   run: async (session, argv, server): Promise<Reply> => {
     mustReadAllKeys(session, argv);
-    const at = timestampAt(argv, 2);
+    const at = mustTimestamp(argv[2]);
     const { next, entries } = await session.context.cluster.backups.page(at, textAt(argv, 3));
     if (next === '0') server.backupJobs.readWallMs = msOfTimestamp(at);
     return [next, entries];
@@ -62,17 +60,12 @@ const changes = sessionCommand({
   valueArguments: 'last',
   run: async (session, argv): Promise<Reply> => {
     mustReadAllKeys(session, argv);
-    const interval = { after: timestampAt(argv, 2), upTo: timestampAt(argv, 3) };
+    const interval = { after: mustTimestamp(argv[2]), upTo: mustTimestamp(argv[3]) };
     if (interval.after > interval.upTo) fail(SYNTAX_ERROR);
     const { next, entries } = await session.context.cluster.backups.changes(interval, textAt(argv, 4));
     return [next, entries];
   },
 });
-
-function timestampAt(argv: readonly Buffer[], index: number): Timestamp {
-  const at = parseInt64Text(textAt(argv, index));
-  return typeof at === 'number' && at >= 1 ? at : fail(BAD_TIMESTAMP);
-}
 
 export const kahunaBackupCommands = [
   sessionContainer(

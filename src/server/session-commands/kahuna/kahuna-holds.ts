@@ -2,20 +2,18 @@
 import { after, integer, text } from '../../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, mustNotBeFuture, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../../resp/reply.ts';
-import { parseInt64 } from '../../../values/integer.ts';
-import { textAt, upperAt } from '../../arguments.ts';
+import { mustIntegerIn, textAt, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';
 
-const badHolder = (bytesMax: number): ErrorReply => new ErrorReply(`ERR a holder must have 1 to ${bytesMax} bytes`);
-const badLease = (leastMs: number, mostMs: number): ErrorReply =>
-  new ErrorReply(`ERR a lease must be ${leastMs} to ${mostMs} milliseconds`);
 const BAD_HOLD_ID = new ErrorReply('ERR the id of a hold is an integer, as KAHUNA.HOLD ACQUIRE returns it');
 
 const HOLDER_BYTES_MAX = 128;
 const LEASE_MIN_MS = 1_000;
 const LEASE_MAX_MS = 30 * 24 * 3_600_000;
+const BAD_HOLDER = new ErrorReply(`ERR a holder must have 1 to ${HOLDER_BYTES_MAX} bytes`);
+const BAD_LEASE = new ErrorReply(`ERR a lease must be ${LEASE_MIN_MS} to ${LEASE_MAX_MS} milliseconds`);
 
 const HOLD = { group: 'kahuna', since: '0.1.0', flags: ['noscript', 'no_multi'] } as const;
 
@@ -28,9 +26,8 @@ const acquire = sessionCommand({
   isAfterEarlier: true,
   run: async (session, argv): Promise<Reply> => {
     const holder = textAt(argv, 2);
-    if (holder.length < 1 || holder.length > HOLDER_BYTES_MAX) return fail(badHolder(HOLDER_BYTES_MAX));
-    const at = parseInt64(argv[3] ?? NOTHING);
-    if (typeof at !== 'number' || at < 0) return fail(BAD_TIMESTAMP);
+    if (holder.length < 1 || holder.length > HOLDER_BYTES_MAX) return fail(BAD_HOLDER);
+    const at = mustIntegerIn(argv[3], 0, Infinity, BAD_TIMESTAMP);
     const leaseMs = leaseAt(argv, 4);
     const { cluster } = session.context;
     const now = at === 0 ? 0 : await cluster.calls.latestTimestamp();
@@ -96,18 +93,13 @@ const floor = sessionCommand({
 
 const help = helpCommand('KAHUNA.HOLD', { group: 'kahuna', since: '0.1.0' });
 
-const NOTHING = Buffer.alloc(0);
-
 function leaseAt(argv: readonly Buffer[], at: number): number {
   if (upperAt(argv, at) !== 'PX') return fail(SYNTAX_ERROR);
-  const leaseMs = parseInt64(argv[at + 1] ?? NOTHING);
-  const isRight = typeof leaseMs === 'number' && leaseMs >= LEASE_MIN_MS && leaseMs <= LEASE_MAX_MS;
-  return isRight ? leaseMs : fail(badLease(LEASE_MIN_MS, LEASE_MAX_MS));
+  return mustIntegerIn(argv[at + 1], LEASE_MIN_MS, LEASE_MAX_MS, BAD_LEASE);
 }
 
 function idAt(argv: readonly Buffer[]): number {
-  const id = parseInt64(argv[2] ?? NOTHING);
-  return typeof id === 'number' && id >= 1 ? id : fail(BAD_HOLD_ID);
+  return mustIntegerIn(argv[2], 1, Infinity, BAD_HOLD_ID);
 }
 
 export const kahunaHoldsCommands = [

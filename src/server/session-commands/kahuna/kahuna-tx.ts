@@ -1,10 +1,9 @@
 /** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive/interactive.ts). */
 import type { OpenTransaction } from '../../../cluster/api.ts';
 import { after, integer, oneOf, optional, token } from '../../../commands/framework/grammar.ts';
-import { BAD_TIMESTAMP, fail, mustNotBeFuture, AS_OF_BUSY, SYNTAX_ERROR } from '../../../resp/errors.ts';
+import { fail, mustNotBeFuture, AS_OF_BUSY, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, type Reply } from '../../../resp/reply.ts';
-import { parseInt64 } from '../../../values/integer.ts';
-import { upperAt } from '../../arguments.ts';
+import { mustIntegerIn, mustTimestamp, upperAt } from '../../arguments.ts';
 import { TRANSACTION_TIMEOUT_DEFAULT_MS, TRANSACTION_TIMEOUT_MAX_MS } from '../../limits.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
@@ -19,8 +18,7 @@ const ASOF_NEEDS_READONLY = new ErrorReply(
   'ERR KAHUNA.TX BEGIN with ASOF must be READONLY: the past cannot be changed',
 );
 const TRANSACTION_UNWATCHED = new ErrorReply('ERR KAHUNA.TX BEGIN with watched keys; UNWATCH them first');
-const badTransactionTimeout = (mostMs: number): ErrorReply =>
-  new ErrorReply(`ERR TIMEOUT must be 1 to ${mostMs} milliseconds`);
+const BAD_TIMEOUT = new ErrorReply(`ERR TIMEOUT must be 1 to ${TRANSACTION_TIMEOUT_MAX_MS} milliseconds`);
 
 const TX = { group: 'kahuna', since: '0.1.0', flags: ['noscript', 'no_multi'] } as const;
 
@@ -153,19 +151,14 @@ function readOptions(argv: readonly Buffer[]): Options {
     if (word !== 'TIMEOUT' && word !== 'ASOF') continue;
     i++;
     const argument = argv[i] ?? fail(SYNTAX_ERROR);
-    if (word === 'TIMEOUT') timeoutMs = readTimeout(argument);
-    else timestamp = readTimestamp(argument);
+    if (word === 'TIMEOUT') timeoutMs = mustIntegerIn(argument, 1, TRANSACTION_TIMEOUT_MAX_MS, BAD_TIMEOUT);
+    else timestamp = mustTimestamp(argument);
   }
   const mode = words.has('PESSIMISTIC') ? 'pessimistic' : 'optimistic';
   if (timestamp !== 0 && !words.has('READONLY')) fail(ASOF_NEEDS_READONLY);
   if (timestamp !== 0 && words.has('SERIALIZABLE')) fail(SYNTAX_ERROR);
   const isolation = timestamp !== 0 || words.has('SNAPSHOT') ? 'snapshot' : 'serializable';
   return { mode, isolation, timestamp, isReadOnly: words.has('READONLY'), timeoutMs };
-}
-
-function readTimestamp(bytes: Buffer): number {
-  const at = parseInt64(bytes);
-  return typeof at === 'number' && at >= 1 ? at : fail(BAD_TIMESTAMP);
 }
 
 /** The option that each word sets. */
@@ -178,12 +171,6 @@ const KINDS: Readonly<Record<string, string>> = {
   TIMEOUT: 'time',
   READONLY: 'access',
 };
-
-function readTimeout(bytes: Buffer): number {
-  const ms = parseInt64(bytes);
-  if (typeof ms === 'number' && ms >= 1 && ms <= TRANSACTION_TIMEOUT_MAX_MS) return ms;
-  return fail(badTransactionTimeout(TRANSACTION_TIMEOUT_MAX_MS));
-}
 
 export const kahunaTxCommands = [
   sessionContainer(
