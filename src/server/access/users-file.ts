@@ -215,7 +215,7 @@ export class UsersFile {
       content = await this.#options.disk.readFile(path);
     } catch (error) {
       const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
-      const reason = isMissing ? 'No such file or directory' : error instanceof Error ? error.message : String(error);
+      const reason = isMissing ? 'No such file or directory' : messageOf(error);
       throw new ReplyError(genericError(`Error loading ACLs, opening file '${path}': ${reason}`));
     }
     return readUsers(linesOf(content, path), path, this.#options.users.context);

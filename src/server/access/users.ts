@@ -5,8 +5,8 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { TextCatalog } from '../../cluster/api.ts';
 import { changeText } from '../../cluster/metadata/shared-text.ts';
-import { genericError } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { fail, genericError } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { CommandTable } from '../command-table.ts';
 import { commandNames } from './command-names.ts';
 import { type Rights, rightsOf } from './rights.ts';
@@ -208,14 +208,13 @@ export class Users {
       try {
         change(users);
       } catch (error) {
-        if (error instanceof RuleError) throw new ReplyError(genericError(error.message));
+        if (error instanceof RuleError) fail(genericError(error.message));
         throw error;
       }
       const text = textOf(users);
-      if (users.size > USERS_MAX) throw new ReplyError(genericError(`there are at most ${USERS_MAX} users`));
-      if (text.length > USERS_BYTES_MAX) {
-        throw new ReplyError(genericError(`the rules of all users take at most ${USERS_BYTES_MAX} bytes`));
-      }
+      if (users.size > USERS_MAX) fail(genericError(`there are at most ${USERS_MAX} users`));
+      if (text.length > USERS_BYTES_MAX)
+        fail(genericError(`the rules of all users take at most ${USERS_BYTES_MAX} bytes`));
       return text;
     });
     // Each change is based on the users that are in force here, so it has stored the edits.

@@ -9,7 +9,7 @@
  * connection replaces the one that has waited longest for its client. There always is such a connection, because fewer
  * than that may wait for the console.
  */
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, Listener, TimerHandle } from '../../base/platform.ts';
 import { listenAddresses } from '../../config/network-settings.ts';
 import { methodsAt, WebConsole } from '../console/routes.ts';
@@ -61,8 +61,11 @@ export class AdminService {
       } catch (error) {
         if (isOptional) continue;
         await this.close();
-        const reason = error instanceof Error ? error.message : String(error);
-        throw new KahunaError('LISTEN', `cannot serve the admin service on ${host}:${port}: ${reason}`, error);
+        throw new KahunaError(
+          'LISTEN',
+          `cannot serve the admin service on ${host}:${port}: ${messageOf(error)}`,
+          error,
+        );
       }
     }
     this.#console.start();
@@ -78,7 +81,7 @@ export class AdminService {
     const { awaitingClient, awaitingConsole } = this.#open;
     const [oldest] = awaitingClient;
     if (awaitingClient.size + awaitingConsole.size >= HTTP_CONNECTIONS_MAX) oldest?.abandon();
-    connection.attach(new AdminConnection({ server: this.#server, webConsole: this.#console }, connection, this.#open));
+    connection.attach(new AdminConnection(this.#server, this.#console, connection, this.#open));
   }
 }
 
@@ -97,11 +100,7 @@ class AdminConnection implements ConnectionHandler {
   /** Aborted when the answer is sent or the client has left: work for the request ends then. */
   readonly #done = new AbortController();
 
-  constructor(
-    { server, webConsole }: { readonly server: ServerComponents; readonly webConsole: WebConsole },
-    connection: Connection,
-    open: OpenConnections,
-  ) {
+  constructor(server: ServerComponents, webConsole: WebConsole, connection: Connection, open: OpenConnections) {
     this.#server = server;
     this.#console = webConsole;
     this.#connection = connection;
@@ -150,10 +149,7 @@ class AdminConnection implements ConnectionHandler {
     try {
       this.#answer(probe(this.#server, request.path) ?? (await this.#askConsole(request)), hasBody);
     } catch (error) {
-      this.#server.log.error('the admin service failed', {
-        path: request.path,
-        error: error instanceof Error ? error.message : String(error),
-      });
+      this.#server.log.error('the admin service failed', { path: request.path, error: messageOf(error) });
       this.#answer(plain(500, 'the node failed to answer; see its log for the cause'), hasBody);
     }
   }

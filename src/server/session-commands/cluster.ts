@@ -9,7 +9,7 @@ import type { Reply } from '../../resp/reply.ts';
 import { textAt } from '../arguments.ts';
 import { ClusterView, endpointOf, clusterHealth, isPresent } from '../cluster-view.ts';
 import { isClusterMode } from '../mode.ts';
-import { sessionCommand } from '../session/session-command.ts';
+import { sessionCommand, type SessionCommand, type SessionCommandSpec } from '../session/session-command.ts';
 import { sessionContainer } from '../session/session-container.ts';
 import type { Session } from '../session/session.ts';
 import { clusterScan, slotKeyCommands } from './cluster-keys.ts';
@@ -190,34 +190,31 @@ const links = sessionCommand({
       ),
 });
 
-function replicasOf(session: Session, hexId: string): Reply {
-  const view = new ClusterView(session);
-  const master =
-    view.nodes.find((node) => node.hexId === hexId) ?? fail(genericError(`Unknown node ${cString(hexId)}`));
-  if (view.masterOf(master) !== master) return fail(genericError('The specified node is not a master'));
-  return view.replicasOf(master).map((node) => view.nodeLine(node));
+const REPLICAS: Omit<SessionCommandSpec, 'name' | 'summary'> = {
+  ...CLUSTER,
+  complexity: 'O(1)',
+  flags: ['admin', 'stale'],
+  args: [text('node-id')],
+  run: (session, argv) => {
+    const view = new ClusterView(session);
+    const master = mustFindNode(view.nodes, textAt(argv, 2));
+    if (view.masterOf(master) !== master) return fail(genericError('The specified node is not a master'));
+    return view.replicasOf(master).map((node) => view.nodeLine(node));
+  },
+};
+
+function mustFindNode(all: readonly NodeDescription[], hexId: string): NodeDescription {
+  return all.find((node) => node.hexId === hexId) ?? fail(genericError(`Unknown node ${cString(hexId)}`));
 }
 
 const replicas = sessionCommand({
-  ...CLUSTER,
+  ...REPLICAS,
   name: 'CLUSTER|REPLICAS',
   since: '5.0.0',
   summary: 'Describes the replicas of a node.',
-  complexity: 'O(1)',
-  flags: ['admin', 'stale'],
-  args: [text('node-id')],
-  run: (session, argv) => replicasOf(session, textAt(argv, 2)),
 });
 
-const slaves = sessionCommand({
-  ...CLUSTER,
-  name: 'CLUSTER|SLAVES',
-  summary: 'The old name of CLUSTER REPLICAS.',
-  complexity: 'O(1)',
-  flags: ['admin', 'stale'],
-  args: [text('node-id')],
-  run: (session, argv) => replicasOf(session, textAt(argv, 2)),
-});
+const slaves = sessionCommand({ ...REPLICAS, name: 'CLUSTER|SLAVES', summary: 'The old name of CLUSTER REPLICAS.' });
 
 const countFailureReports = sessionCommand({
   ...CLUSTER,
@@ -227,9 +224,7 @@ const countFailureReports = sessionCommand({
   flags: ['admin', 'stale'],
   args: [text('node-id')],
   run: ({ context }, argv) => {
-    const hexId = textAt(argv, 2);
-    if (!context.cluster.nodes().some((node) => node.hexId === hexId))
-      return fail(genericError(`Unknown node ${cString(hexId)}`));
+    mustFindNode(context.cluster.nodes(), textAt(argv, 2));
     return 0;
   },
 });
@@ -256,35 +251,22 @@ function mustBeCluster(session: Session): void {
 }
 
 /** Any node serves any key, so nothing changes but what CLIENT LIST shows. */
-const readOnly = sessionCommand({
-  ...CLUSTER,
-  name: 'READONLY',
-  summary: 'Accepted for cluster clients; every node always reads the latest write.',
-  complexity: 'O(1)',
-  flags: ['loading', 'stale', 'fast'],
-  categories: ['connection'],
-  args: [],
-  run: (session) => {
-    mustBeCluster(session);
-    session.isReadOnly = true;
-    return OK;
-  },
-});
-
-const readWrite = sessionCommand({
-  ...CLUSTER,
-  name: 'READWRITE',
-  summary: 'Accepted for cluster clients; undoes READONLY.',
-  complexity: 'O(1)',
-  flags: ['loading', 'stale', 'fast'],
-  categories: ['connection'],
-  args: [],
-  run: (session) => {
-    mustBeCluster(session);
-    session.isReadOnly = false;
-    return OK;
-  },
-});
+function readMode(name: string, isReadOnly: boolean, summary: string): SessionCommand {
+  return sessionCommand({
+    ...CLUSTER,
+    name,
+    summary,
+    complexity: 'O(1)',
+    flags: ['loading', 'stale', 'fast'],
+    categories: ['connection'],
+    args: [],
+    run: (session) => {
+      mustBeCluster(session);
+      session.isReadOnly = isReadOnly;
+      return OK;
+    },
+  });
+}
 
 const asking = sessionCommand({
   ...CLUSTER,
@@ -303,8 +285,8 @@ const asking = sessionCommand({
 export const clusterCommands = [
   asking,
   clusterScan,
-  readOnly,
-  readWrite,
+  readMode('READONLY', true, 'Accepted for cluster clients; every node always reads the latest write.'),
+  readMode('READWRITE', false, 'Accepted for cluster clients; undoes READONLY.'),
   sessionContainer({ ...CLUSTER, name: 'CLUSTER', summary: 'Commands about the nodes and slots of the cluster.' }, [
     countFailureReports,
     ...refusedClusterCommands,

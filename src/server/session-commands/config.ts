@@ -1,5 +1,5 @@
 /** CONFIG: the settings of this node and of the cluster, as config/ knows them. */
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import { block, many, text } from '../../commands/framework/grammar.ts';
 import { eventBitsOf } from '../../commands/framework/key-events.ts';
 import { type Changes, findSetting, SettingError, specOf, textOf } from '../../config/live.ts';
@@ -238,7 +238,7 @@ const rewrite = sessionCommand({
     try {
       await rewriteConfiguration();
     } catch (error) {
-      return configRewriteFailed(error instanceof Error ? error.message : String(error));
+      return configRewriteFailed(messageOf(error));
     }
     return OK;
   },

@@ -1,4 +1,5 @@
 /** MONITOR, and the harmless part of DEBUG. */
+import { sleep } from '../../base/pause.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail, genericError, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import {
@@ -82,7 +83,7 @@ const DEBUG_HELP = [
 type DebugVerb = (session: Session, argv: readonly Buffer[]) => Reply | Promise<Reply>;
 
 const DEBUG_VERBS: Readonly<Record<string, DebugVerb>> = {
-  SLEEP: (session, argv) => sleep(session.context, mustHave(argv, 3)),
+  SLEEP: (session, argv) => debugSleep(session.context, mustHave(argv, 3)),
   ERROR: (_session, argv) => new ErrorReply(textAt(mustHave(argv, 3), 2)),
   PROTOCOL: (session, argv) => protocolExample(session, textAt(mustHave(argv, 3), 2)),
   'SET-ACTIVE-EXPIRE': () =>
@@ -104,14 +105,11 @@ function mustHave(argv: readonly Buffer[], count: number): readonly Buffer[] {
 }
 
 /** The connection waits, the node does not: other clients are served. */
-function sleep(context: ServerContext, argv: readonly Buffer[]): Promise<Reply> {
+async function debugSleep({ platform }: ServerContext, argv: readonly Buffer[]): Promise<Reply> {
   // As with strtod, any other text is zero.
   const seconds = Math.max(0, Number.parseFloat(textAt(argv, 2)) || 0);
-  return new Promise((resolve) => {
-    context.platform.timers.after(Math.min(seconds * 1000, DEBUG_SLEEP_MS_MAX), () => {
-      resolve(OK);
-    });
-  });
+  await sleep(platform, Math.min(seconds * 1000, DEBUG_SLEEP_MS_MAX));
+  return OK;
 }
 
 /** An attribute, which RESP3 puts in front of a reply: `|1` and what `%1` would hold. */

@@ -31,9 +31,6 @@ const refusedSave = (command: string): ErrorReply =>
     `${command} is refused: no snapshot file is ever written. Acknowledged writes are already on disk; for a backup, ` +
       'run kahuna-cli backup or KAHUNA.BACKUP CREATE',
   );
-const NO_LAST_SAVE = refusedSave('LASTSAVE');
-const NO_SAVE = refusedSave('SAVE');
-const NO_BACKGROUND_SAVE = refusedSave('BGSAVE');
 const NO_REWRITE = genericError(
   'BGREWRITEAOF is refused: there is no append-only file to rewrite; the Raft log is compacted automatically',
 );
@@ -47,7 +44,7 @@ const lastSave = sessionCommand({
   flags: ['loading', 'stale', 'fast'],
   categories: ['admin', 'dangerous'],
   args: [],
-  run: () => fail(NO_LAST_SAVE),
+  run: () => fail(refusedSave('LASTSAVE')),
 });
 
 const save = sessionCommand({
@@ -58,7 +55,7 @@ const save = sessionCommand({
   complexity: 'O(N) where N is the total number of keys in all databases',
   flags: ['admin', 'noscript', 'no_multi'],
   args: [],
-  run: () => fail(NO_SAVE),
+  run: () => fail(refusedSave('SAVE')),
 });
 
 const backgroundSave = sessionCommand({
@@ -72,7 +69,7 @@ const backgroundSave = sessionCommand({
   run: (_session, argv) => {
     const [, option] = argv;
     const isWellFormed = option === undefined || (argv.length === 2 && isKeyword(option, 'SCHEDULE'));
-    return fail(isWellFormed ? NO_BACKGROUND_SAVE : SYNTAX_ERROR);
+    return fail(isWellFormed ? refusedSave('BGSAVE') : SYNTAX_ERROR);
   },
 });
 
@@ -121,40 +118,31 @@ const REPLICA_OF: Omit<SessionCommandSpec, 'name' | 'since'> = {
 const replicaOf = sessionCommand({ ...REPLICA_OF, name: 'REPLICAOF', since: '5.0.0' });
 const slaveOf = sessionCommand({ ...REPLICA_OF, name: 'SLAVEOF', since: '1.0.0' });
 
-const psync = sessionCommand({
-  name: 'PSYNC',
+const SYNC: Omit<SessionCommandSpec, 'name' | 'since'> = {
   group: 'server',
-  since: '2.8.0',
-  summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
-  complexity: 'O(1)',
-  flags: ['admin', 'noscript', 'no_multi'],
-  arity: -3,
-  args: [text('replicationid'), integer('offset')],
-  run: () => fail(NO_SYNC),
-});
-
-const sync = sessionCommand({
-  name: 'SYNC',
-  group: 'server',
-  since: '1.0.0',
   summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'no_multi'],
   args: [],
   run: () => fail(NO_SYNC),
+};
+
+const sync = sessionCommand({ ...SYNC, name: 'SYNC', since: '1.0.0' });
+const psync = sessionCommand({
+  ...SYNC,
+  name: 'PSYNC',
+  since: '2.8.0',
+  arity: -3,
+  args: [text('replicationid'), integer('offset')],
 });
 
 /** `redis-cli --functions-rdb` stops at this command, and shows its error. */
 const replConf = sessionCommand({
+  ...SYNC,
   name: 'REPLCONF',
-  group: 'server',
   since: '3.0.0',
-  summary: 'Refused: nodes replicate with Raft, so Redis replicas cannot follow them.',
-  complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   arity: -1,
-  args: [],
-  run: () => fail(NO_SYNC),
 });
 
 const failover = sessionCommand({

@@ -1,6 +1,4 @@
 /** KAHUNA.FORGET lists the records of KAHUNA.ONCE page by page, and deletes each page with an ordinary write. */
-import { assert } from '../../../base/assert.ts';
-import { decodedReply } from '../../../cluster/requests/decoded-reply.ts';
 import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
@@ -8,6 +6,7 @@ import { isUser, ownerOfRecord, SEQUENCES_OWNER } from '../../../commands/once/r
 import { fail, NOT_ALLOWED_IN_MULTI, SYNTAX_ERROR, uncertain } from '../../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import { textAt } from '../../arguments.ts';
+import { itemsOf, textOf } from '../../console/cells.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
 
@@ -52,18 +51,8 @@ async function deleteRecords(session: Session, matchesOwner: (owner: string) => 
 /** Earlier pages may have been deleted, so no error may say that nothing was applied. */
 async function call(session: Session, command: DataCommand, words: readonly string[]): Promise<Reply> {
   const argv = [command.name, ...words].map((word) => Buffer.from(word, 'latin1'));
-  const reply = decodedReply(await session.submitInBackground({ command, argv, database: 0 }));
+  const reply = await session.submitInBackground({ command, argv, database: 0 });
   return reply instanceof ErrorReply
     ? fail(uncertain(`some records are left (${reply.text.split(' ')[0] ?? ''})`))
     : reply;
-}
-
-function itemsOf(reply: Reply | undefined): readonly Reply[] {
-  assert(Array.isArray(reply), 'a page is a cursor and a list');
-  return reply as readonly Reply[];
-}
-
-function textOf(reply: Reply | undefined): string {
-  assert(typeof reply === 'string' || reply instanceof Buffer, 'a page holds strings');
-  return reply.toString('latin1');
 }
