@@ -1,7 +1,5 @@
 /** Reading the arguments of session commands. Texts are latin1: one character per byte. */
-import type { Timestamp } from '../base/ids.ts';
 import {
-  BAD_TIMESTAMP,
   DB_OUT_OF_RANGE,
   fail,
   INVALID_TIMEOUT,
@@ -12,7 +10,6 @@ import {
   TIMEOUT_OUT_OF_RANGE,
 } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
-import { parseInt64 } from '../values/integer.ts';
 import { EPHEMERAL_DATABASE } from '../values/value.ts';
 
 /** Durable databases of SELECT: 0 to 15. */
@@ -48,16 +45,6 @@ export function maybeInteger(argument: string): number | undefined {
 /** Throws ReplyError with `error`. */
 export function mustIntegerAt(argv: readonly Buffer[], index: number, error: ErrorReply = NOT_AN_INTEGER): number {
   return maybeInteger(textAt(argv, index)) ?? fail(error);
-}
-
-/** An integer from `least` to `most`. Throws ReplyError with `error` for anything else, or if the word is missing. */
-export function mustIntegerIn(word: Buffer | undefined, least: number, most: number, error: ErrorReply): number {
-  const value = word && parseInt64(word);
-  return typeof value === 'number' && value >= least && value <= most ? value : fail(error);
-}
-
-export function mustTimestamp(word: Buffer | undefined): Timestamp {
-  return mustIntegerIn(word, 1, Infinity, BAD_TIMESTAMP);
 }
 
 /** The database that SELECT would choose, or undefined if it would fail. */

@@ -5,8 +5,9 @@
  * The dispatcher has checked the arity, so mandatory arguments are there; reading past the end is a syntax error. An
  * argument of the wrong form throws ReplyError with Redis's text.
  */
+import type { Timestamp } from '../../base/ids.ts';
 import { latin1Of } from '../../base/latin1.ts';
-import { NOT_AN_INTEGER, NOT_A_FLOAT, SYNTAX_ERROR, fail } from '../../resp/errors.ts';
+import { BAD_TIMESTAMP, fail, NOT_A_FLOAT, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { type LongDouble, parseLongDouble } from '../../values/float.ts';
 import { clampToSafe, type Int64, parseInt64 } from '../../values/integer.ts';
@@ -121,4 +122,15 @@ export function isToken(bytes: Uint8Array, token: string): boolean {
     if (wanted < UPPER_A || wanted > UPPER_Z || byte !== (wanted | LOWER_CASE)) return false;
   }
   return true;
+}
+
+/** A safe integer from `least` to `most`. Throws ReplyError with `error` for any other word, or for none. */
+export function mustIntegerIn(word: Buffer | undefined, least: number, most: number, error: ErrorReply): number {
+  const value = word && parseInt64(word);
+  return typeof value === 'number' && value >= least && value <= most ? value : fail(error);
+}
+
+/** A timestamp as KAHUNA.TIME answers it. */
+export function mustTimestamp(word: Buffer | undefined): Timestamp {
+  return mustIntegerIn(word, 1, Infinity, BAD_TIMESTAMP);
 }

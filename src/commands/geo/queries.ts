@@ -1,5 +1,5 @@
 /** The arguments of a search for members in an area (geo.c georadiusGeneric, Redis 7.2; polygons of Valkey 9). */
-import { fail, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import type { Area, CenteredArea } from '../../values/geo/area.ts';
 import type { Position } from '../../values/geo/cell.ts';
@@ -122,7 +122,7 @@ function readOrder(args: Args, draft: Draft): boolean {
   else if (args.maybeToken('ASC')) draft.order = 'nearest first';
   else if (args.maybeToken('DESC')) draft.order = 'farthest first';
   else if (args.remaining > 1 && args.maybeToken('COUNT')) {
-    draft.count = Number(parseInt64Text(args.text()) ?? fail(NOT_AN_INTEGER));
+    draft.count = Number(args.integer());
     if (draft.count <= 0) fail(GEO_COUNT_NOT_POSITIVE);
   } else return false;
   return true;

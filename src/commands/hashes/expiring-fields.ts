@@ -2,7 +2,7 @@
 import { SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, mustIntegerIn } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
 import { UNITS } from '../framework/expiry-time.ts';
@@ -26,7 +26,6 @@ import {
   FIELDS_MAX,
   fieldsGrammar,
   type FieldTime,
-  readFieldCount,
   readFields,
   readFieldTime,
   takeFields,
@@ -199,7 +198,7 @@ function readOptions(view: View, args: Args, command: 'HGETEX' | 'HSETEX'): Fiel
     } else if (args.maybeToken('FIELDS')) {
       if (fields !== null) fail(FIELDS_TWICE);
       if (args.remaining === 0) fail(wrongArity(command));
-      const count = readFieldCount(args, FIELDS_MAX, FIELD_COUNT_INVALID);
+      const count = mustIntegerIn(args.bytes(), 1, FIELDS_MAX, FIELD_COUNT_INVALID);
       if (count * words > args.remaining) fail(TOO_FEW_FIELDS);
       fields = blockHere(args, count, words);
     } else fail(unknownArgument(args.text()));

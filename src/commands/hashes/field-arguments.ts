@@ -3,9 +3,9 @@
  * 8.8).
  */
 import { NOT_AN_INTEGER, fail, invalidExpireTime } from '../../resp/errors.ts';
-import type { ErrorReply, Reply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import { parseInt64 } from '../../values/integer.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, mustIntegerIn } from '../framework/args.ts';
 import type { ArgSpec } from '../framework/spec.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { fromWall, isRelative, isInSeconds, type ExpiryUnit } from '../framework/expiry-time.ts';
@@ -32,14 +32,9 @@ export interface FieldBlock {
 /** Reads `FIELDS numfields field …` up to the end. */
 export function readFields(args: Args): FieldBlock {
   if (!args.maybeToken('FIELDS')) fail(FIELDS_MISPLACED);
-  const count = readFieldCount(args, Number.MAX_SAFE_INTEGER, FIELD_COUNT_NOT_POSITIVE);
+  const count = mustIntegerIn(args.bytes(), 1, Number.MAX_SAFE_INTEGER, FIELD_COUNT_NOT_POSITIVE);
   if (count !== args.remaining) fail(FIELD_COUNT_MISMATCH);
   return blockHere(args, count, 1);
-}
-
-export function readFieldCount(args: Args, most: number, error: ErrorReply): number {
-  const count = parseInt64(args.bytes());
-  return count === undefined || count < 1 || count > most ? fail(error) : Number(count);
 }
 
 /** The fields that come next, each with `words` arguments. They are skipped. */

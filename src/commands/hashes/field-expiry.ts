@@ -1,7 +1,7 @@
 /** When fields expire (t_hash.c, Redis 8.8). Partition time decides, as for keys (expiry-time.ts). */
 import { fail } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, mustIntegerIn } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { type Elements, openElements, readElement, readKeyRef } from '../collections/elements.ts';
@@ -25,7 +25,6 @@ import {
   expiryOfField,
   type FieldBlock,
   fieldsGrammar,
-  readFieldCount,
   readFields,
   readFieldTime,
   takeFields,
@@ -93,7 +92,7 @@ function readExpireOptions(args: Args): { readonly conditions: Conditions; reado
     if (args.maybeToken('FIELDS')) {
       if (fields !== null) fail(FIELDS_TWICE);
       if (args.remaining < 2) fail(FIELDS_INCOMPLETE);
-      const count = readFieldCount(args, FIELDS_MAX, FIELD_COUNT_NOT_GREATER);
+      const count = mustIntegerIn(args.bytes(), 1, FIELDS_MAX, FIELD_COUNT_NOT_GREATER);
       if (count > args.remaining) fail(TOO_FEW_FIELDS);
       fields = blockHere(args, count, 1);
     } else if (!conditions.maybeTake(args)) fail(unknownArgument(args.text()));

@@ -1,20 +1,12 @@
 /** Keys of any type: deleting, renaming, copying, looking at them (db.c, object.c, Redis 7.2). */
-import {
-  CROSS_CLASS,
-  DB_OUT_OF_RANGE,
-  NO_SUCH_KEY,
-  NOT_AN_INTEGER,
-  SYNTAX_ERROR,
-  fail,
-  rangeError,
-} from '../../resp/errors.ts';
-import { type ErrorReply, OK, type Reply, Status } from '../../resp/reply.ts';
-import { parseInt64, parseInt64Text } from '../../values/integer.ts';
+import { CROSS_CLASS, DB_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX_ERROR, fail, rangeError } from '../../resp/errors.ts';
+import { OK, type Reply, Status } from '../../resp/reply.ts';
+import { parseInt64Text } from '../../values/integer.ts';
 import { typeOf } from '../../values/codec.ts';
 import { absentBytes } from '../../values/memory.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { frequencyOf } from '../framework/access-frequency.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, mustIntegerIn } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, Heading, CommandDefinition } from '../framework/spec.ts';
 import { copyKey, moveKey } from './copies.ts';
@@ -27,6 +19,7 @@ import { deleteKey } from '../framework/lookup.ts';
 import { encodingOf } from './encodings.ts';
 import { INVALID_FIRST_DB, INVALID_SECOND_DB, SAME_OBJECT } from './errors.ts';
 
+const INT32_MIN = -2_147_483_648;
 const INT32_MAX = 2_147_483_647;
 
 /** Defines a command that calls `counts` for each key, and replies how often it returned true. */
@@ -187,8 +180,8 @@ function readCopyOptions(view: View, args: Args): { readonly database: Namespace
 
 /** Reads the number of a database. */
 function readNamespace(view: View, args: Args): Namespace {
-  const number = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
-  if (number > INT32_MAX || number < -INT32_MAX - 1) fail(rangeError(-INT32_MAX - 1, INT32_MAX));
+  const number = args.integer();
+  if (number > INT32_MAX || number < INT32_MIN) fail(rangeError(INT32_MIN, INT32_MAX));
   if (number === EPHEMERAL_DATABASE) return view.ephemeral === undefined ? fail(CROSS_CLASS) : view.namespaceOf(number);
   if (typeof number !== 'number' || number < 0 || number >= DATABASE_COUNT) fail(DB_OUT_OF_RANGE);
   return view.namespaceOf(number);
@@ -272,19 +265,14 @@ const swapdb = defineCommand({
   allKeys: { kind: 'changed' },
   isAudited: true,
   run: (view, args): Reply => {
-    const first = readSwapped(args, INVALID_FIRST_DB);
-    const second = readSwapped(args, INVALID_SECOND_DB);
+    const first = mustIntegerIn(args.bytes(), INT32_MIN, INT32_MAX, INVALID_FIRST_DB);
+    const second = mustIntegerIn(args.bytes(), INT32_MIN, INT32_MAX, INVALID_SECOND_DB);
     if (view.ephemeral !== undefined || [first, second].includes(EPHEMERAL_DATABASE)) return fail(CROSS_CLASS);
     if (![first, second].every((number) => number >= 0 && number < DATABASE_COUNT)) return fail(DB_OUT_OF_RANGE);
     if (first !== second) view.databases.swap(first, second);
     return OK;
   },
 });
-
-function readSwapped(args: Args, error: ErrorReply): number {
-  const number = parseInt64(args.bytes());
-  return typeof number === 'number' && number <= INT32_MAX && number >= -INT32_MAX - 1 ? number : fail(error);
-}
 
 // ---------------------------------------------------------------------------------------------------------------
 // OBJECT, MEMORY USAGE

@@ -1,10 +1,10 @@
 /**
  * Walks over the keys of a database: SCAN, KEYS, RANDOMKEY (db.c, Redis 7.2), and code that other LIST commands share.
  */
-import { INVALID_CURSOR, NOT_AN_INTEGER, SYNTAX_ERROR, cString, fail } from '../../resp/errors.ts';
+import { INVALID_CURSOR, SYNTAX_ERROR, cString, fail } from '../../resp/errors.ts';
 import { compileGlob } from '../../resp/glob.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { clampToSafe, parseInt64 } from '../../values/integer.ts';
+import { clampToSafe } from '../../values/integer.ts';
 import { VALUE_TYPES, type ValueType } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -31,7 +31,7 @@ export interface ScanOptions {
 
 /** Reads `cursor [MATCH pattern] [COUNT count] [TYPE type]`, the last one only if `takesType`. */
 export function readScanOptions(args: Args, takesType: boolean): ScanOptions {
-  const cursor = readCursor(args.bytes());
+  const cursor = readScanCursor(args);
   return { cursor, ...readScanFilters(args, { takesType }) };
 }
 
@@ -50,20 +50,12 @@ export function readScanFilters(
       continue;
     }
     if (args.remaining < 2) fail(SYNTAX_ERROR);
-    if (args.maybeToken('COUNT')) count = readCount(args.bytes());
+    if (args.maybeToken('COUNT')) count = readScanCount(args);
     else if (args.maybeToken('MATCH')) glob = args.text();
     else if (takesType && args.maybeToken('TYPE')) type = typeNumber(args.text());
     else fail(SYNTAX_ERROR);
   }
   return { count, matches: globOf(glob), filter: glob, type, isNamesOnly };
-}
-
-export function readScanCursor(args: Args): bigint {
-  return readCursor(args.bytes());
-}
-
-export function readScanCount(args: Args): number {
-  return readCount(args.bytes());
 }
 
 function matchesAll(_key: string): boolean {
@@ -76,16 +68,16 @@ export function globOf(glob: string): (key: string) => boolean {
 }
 
 /** Reads a number as strtoul does, without blanks and up to a NUL; a negative cursor wraps around as in C. */
-function readCursor(bytes: Buffer): bigint {
-  const digits = cString(bytes.toString('latin1')).replace(LEADING_ZEROS, '$1');
+export function readScanCursor(args: Args): bigint {
+  const digits = cString(args.bytes().toString('latin1')).replace(LEADING_ZEROS, '$1');
   if (!CURSOR.test(digits)) fail(INVALID_CURSOR);
   const cursor = BigInt(digits.startsWith('+') ? digits.slice(1) : digits); // no digits at all are 0
   const magnitude = cursor < 0n ? -cursor : cursor;
   return magnitude > CURSOR_MAX ? fail(INVALID_CURSOR) : BigInt.asUintN(64, cursor);
 }
 
-function readCount(bytes: Buffer): number {
-  const count = clampToSafe(parseInt64(bytes) ?? fail(NOT_AN_INTEGER));
+export function readScanCount(args: Args): number {
+  const count = clampToSafe(args.integer());
   return count < 1 ? fail(SYNTAX_ERROR) : count;
 }
 

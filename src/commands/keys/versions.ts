@@ -10,12 +10,11 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { BAD_TIMESTAMP, SYNTAX_ERROR, badHistoryCount, fail } from '../../resp/errors.ts';
-import { MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
+import { attempt, badHistoryCount, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
-import { parseInt64 } from '../../values/integer.ts';
 import { equalsBytes, toReply } from '../../values/string.ts';
-import { Args } from '../framework/args.ts';
+import { Args, mustIntegerIn, mustTimestamp } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { expiryOf, notifyExpiry, toWall } from '../framework/expiry-time.ts';
 import { after, block, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
@@ -68,7 +67,7 @@ const get = defineCommand({
     }
     const isRevision = args.maybeToken('REVISION');
     if (!isRevision && !args.maybeToken('ASOF')) fail(SYNTAX_ERROR);
-    const timestamp = readTimestamp(args);
+    const timestamp = mustTimestamp(args.bytes());
     args.end();
     const found = isRevision
       ? view.past.revision(args.database, name, timestamp)
@@ -149,7 +148,8 @@ function readSetOptions(args: Args): SetOptions {
     if (isFree && args.maybeToken('NX')) options.presence = 'NX';
     else if (isFree && args.maybeToken('XX')) options.presence = 'XX';
     else if (isFree && args.maybeToken('IFEQ')) options.equals = args.bytes();
-    else if (isFree && args.maybeToken('IFREV')) options.revision = readRevision(args);
+    else if (isFree && args.maybeToken('IFREV'))
+      options.revision = mustIntegerIn(args.bytes(), 0, Infinity, BAD_REVISION);
     else if (options.ttl === null && args.maybeToken('PX')) {
       options.ttl = args.bytes();
       options.ttlAt = at + 1;
@@ -165,13 +165,8 @@ export function keptSetOptions(argv: readonly Buffer[]): Pick<SetOptions, 'ttlAt
   if (!hasWordFrom(argv, 3, 'KEEPALIVE')) return null;
   const args = new Args().reset(argv, 0);
   args.skip(2);
-  try {
-    const options = readSetOptions(args);
-    return options.keepAliveAt === 0 ? null : options;
-  } catch (error) {
-    if (error instanceof ReplyError) return null;
-    throw error;
-  }
+  const options = attempt(() => readSetOptions(args));
+  return options instanceof ErrorReply || options.keepAliveAt === 0 ? null : options;
 }
 
 function hasCondition({ presence, equals, revision }: SetOptions): boolean {
@@ -250,11 +245,10 @@ const scan = defineCommand({
     while (args.remaining > 0) {
       if (prefix === null && args.maybeToken('PREFIX')) prefix = args.text();
       else if (count === null && args.maybeToken('COUNT')) count = readScanCount(args);
-      else if (at === null && args.maybeToken('ASOF')) at = readTimestamp(args);
+      else if (at === null && args.maybeToken('ASOF')) at = mustTimestamp(args.bytes());
       else fail(SYNTAX_ERROR);
     }
-    if (prefix === null) fail(SYNTAX_ERROR);
-    const start: string = prefix;
+    const start = prefix ?? fail(SYNTAX_ERROR);
     const matches = (name: string): boolean => name.startsWith(start);
     const filter = `${start.replace(/[*?[\\]/g, '\\$&')}*`;
     const request = { namespace: args.database, cursor, count: count ?? SCAN_COUNT_DEFAULT, matches, filter };
@@ -275,24 +269,11 @@ function shown({ value, version, expiresAtMs }: PastKey, nowMs: number): Reply {
   ]);
 }
 
-/** A timestamp as KAHUNA.TIME answers it. */
-function readTimestamp(args: Args): Timestamp {
-  const timestamp = parseInt64(args.bytes());
-  return typeof timestamp === 'number' && timestamp >= 1 ? timestamp : fail(BAD_TIMESTAMP);
-}
-
-function readRevision(args: Args): number {
-  const revision = parseInt64(args.bytes());
-  return typeof revision === 'number' && revision >= 0 ? revision : fail(BAD_REVISION);
-}
-
 /** Parses `[COUNT count]` to the end. */
 function readHistoryCount(args: Args): number {
   if (args.remaining === 0) return HISTORY_COUNT_DEFAULT;
   if (!args.maybeToken('COUNT')) fail(SYNTAX_ERROR);
-  const count = parseInt64(args.bytes());
-  const isRight = typeof count === 'number' && count >= 1 && count <= HISTORY_COUNT_MAX;
-  if (!isRight) return fail(badHistoryCount(HISTORY_COUNT_MAX));
+  const count = mustIntegerIn(args.bytes(), 1, HISTORY_COUNT_MAX, badHistoryCount(HISTORY_COUNT_MAX));
   args.end();
   return count;
 }

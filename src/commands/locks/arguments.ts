@@ -1,10 +1,10 @@
 /** The arguments of the commands on locks and semaphores. */
-import { NOT_AN_INTEGER, SYNTAX_ERROR, fail, invalidExpireTime } from '../../resp/errors.ts';
+import { SYNTAX_ERROR, fail, invalidExpireTime } from '../../resp/errors.ts';
 import { ReplyError } from '../../resp/reply.ts';
-import { clampToSafe, parseInt64 } from '../../values/integer.ts';
+import { clampToSafe } from '../../values/integer.ts';
 import { EXCLUSIVE, PERMITS_MAX, SHARED, type Terms } from '../../values/locks/lock.ts';
 import { LOCK_NAMESPACE } from '../../values/value.ts';
-import { Args, isToken } from '../framework/args.ts';
+import { Args, isToken, mustIntegerIn } from '../framework/args.ts';
 import { after, integer, optional, text, token } from '../framework/grammar.ts';
 import { keyIndicesIfValid } from '../framework/key-indices.ts';
 import type { ArgSpec, CommandSpec, DataCommand } from '../framework/spec.ts';
@@ -44,8 +44,7 @@ export function readResource(args: Args): string {
 
 /** Parses `numkeys resource [resource …]`. */
 export function readResources(args: Args): readonly string[] {
-  const count = parseInt64(args.bytes());
-  if (typeof count !== 'number' || count < 1) fail(BAD_RESOURCE_COUNT);
+  const count = mustIntegerIn(args.bytes(), 1, Infinity, BAD_RESOURCE_COUNT);
   if (count > args.remaining) fail(SYNTAX_ERROR);
   if (count > RESOURCES_MAX) fail(tooManyResources(RESOURCES_MAX));
   const resources: string[] = [];
@@ -132,7 +131,7 @@ function parseAcquisition(args: Args, command: LeaseCommand, nowMs: number, mayK
   let isEphemeral = false;
   let isKeptAlive = false;
   while (args.remaining > 0) {
-    if (waitMs === undefined && args.maybeToken('WAIT')) waitMs = readWait(args);
+    if (waitMs === undefined && args.maybeToken('WAIT')) waitMs = mustIntegerIn(args.bytes(), 0, Infinity, BAD_WAIT);
     else if (isSemaphore && limit === undefined && args.maybeToken('LIMIT')) limit = args.atLeast(1, BAD_LIMIT);
     else if (isSemaphore && permits === undefined && args.maybeToken('PERMITS')) permits = args.atLeast(1, BAD_PERMITS);
     else if (!isSemaphore && !isShared && args.maybeToken('SHARED')) isShared = true;
@@ -154,15 +153,10 @@ function semaphoreTerms(permits: number, limit: number | undefined): Terms {
 
 export function readExpiry(args: Args, command: string, nowMs: number): number {
   if (!args.maybeToken('PX')) fail(SYNTAX_ERROR);
-  const ttlMs = parseInt64(args.bytes()) ?? fail(NOT_AN_INTEGER);
+  const ttlMs = args.integer();
   const expiresAtMs = clampToSafe(ttlMs) + nowMs;
   if (ttlMs < 1 || !Number.isSafeInteger(expiresAtMs)) fail(invalidExpireTime(command));
   return expiresAtMs;
-}
-
-function readWait(args: Args): number {
-  const waitMs = parseInt64(args.bytes());
-  return typeof waitMs !== 'number' || waitMs < 0 ? fail(BAD_WAIT) : waitMs;
 }
 
 /** See CommandSpec.waitMsOf. `readNames` reads the arguments before the owner. */

@@ -2,8 +2,8 @@
  * KAHUNA.LOCK OBSERVE: INFO that waits for another holder. The request names the token that its client knows, so a
  * leader keeps nothing that the next one would need. It has no place among the waiters (leader/waiting/parked.ts).
  */
-import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
-import { MapReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
+import { attempt, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { ErrorReply, MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import { Args } from '../framework/args.ts';
@@ -99,10 +99,6 @@ function readObservation(args: Args): Observation {
 }
 
 function waitMsOf(argv: readonly Buffer[]): number {
-  try {
-    return readObservation(new Args().reset(argv.slice(1), LOCK_NAMESPACE)).timeoutMs;
-  } catch (error) {
-    if (error instanceof ReplyError) return 0;
-    throw error;
-  }
+  const observation = attempt(() => readObservation(new Args().reset(argv.slice(1), LOCK_NAMESPACE)));
+  return observation instanceof ErrorReply ? 0 : observation.timeoutMs;
 }

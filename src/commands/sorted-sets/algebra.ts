@@ -5,9 +5,8 @@
 import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { hashOfName } from '../../base/name-hash.ts';
-import { fail, LIMIT_NEGATIVE, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, LIMIT_NEGATIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { parseInt64Text } from '../../values/integer.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -77,7 +76,7 @@ interface Accepted {
 
 /** Reads `numkeys key [key …]` and the options that the command has. Looks up the keys before it reads the options. */
 function readCombination(view: View, args: Args, accepted: Accepted): Combination {
-  const keyCount = Number(parseInt64Text(args.text()) ?? fail(NOT_AN_INTEGER));
+  const keyCount = Number(args.integer());
   if (keyCount < 1) fail(noInputKeys(accepted.command));
   if (keyCount > args.remaining) fail(SYNTAX_ERROR);
   const sources: Source[] = [];
@@ -92,10 +91,8 @@ function readCombination(view: View, args: Args, accepted: Accepted): Combinatio
       for (const source of sources) source.weight = parseScore(args.text()) ?? fail(WEIGHT_NOT_A_FLOAT);
     } else if (accepted.weights && args.remaining > 1 && args.maybeToken('AGGREGATE')) aggregate = readAggregate(args);
     else if (accepted.scores && args.maybeToken('WITHSCORES')) withScores = true;
-    else if (accepted.limit && args.remaining > 1 && args.maybeToken('LIMIT')) {
-      limit = Number(parseInt64Text(args.text()) ?? -1);
-      if (limit < 0) fail(LIMIT_NEGATIVE);
-    } else fail(SYNTAX_ERROR);
+    else if (accepted.limit && args.remaining > 1 && args.maybeToken('LIMIT')) limit = args.atLeast(0, LIMIT_NEGATIVE);
+    else fail(SYNTAX_ERROR);
   }
   return { sources, aggregate, withScores, limit: limit === 0 ? Number.POSITIVE_INFINITY : limit };
 }

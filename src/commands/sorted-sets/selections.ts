@@ -1,8 +1,7 @@
 /** ZRANGE in all its forms, and ZRANGESTORE (t_zset.c zrangeGenericCommand, Redis 7.2). */
 import type { InSteps } from '../../base/in-steps.ts';
-import { fail, NOT_AN_INTEGER, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { parseInt64Text } from '../../values/integer.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { ArgSpec, DataCommand, Heading } from '../framework/spec.ts';
@@ -40,7 +39,7 @@ function readSelection(args: Args, fixed: Fixed): Selection {
   while (args.remaining > 0) {
     if (fixed.takesScores && args.maybeToken('WITHSCORES')) withScores = true;
     else if (args.remaining > 2 && args.maybeToken('LIMIT'))
-      limit = { offset: readNumber(args), count: readNumber(args) };
+      limit = { offset: Number(args.integer()), count: Number(args.integer()) };
     else if (isReverse === null && args.maybeToken('REV')) isReverse = true;
     else if (kind === null && args.maybeToken('BYLEX')) kind = 'name';
     else if (kind === null && args.maybeToken('BYSCORE')) kind = 'score';
@@ -52,10 +51,6 @@ function readSelection(args: Args, fixed: Fixed): Selection {
   if (kind === 'name' && withScores) fail(SCORES_BY_LEX);
   if (kind === 'rank') limit = NO_LIMIT;
   return { range: parseRange(kind, first, last, isReverse), isReverse, limit, withScores };
-}
-
-function readNumber(args: Args): number {
-  return Number(parseInt64Text(args.text()) ?? fail(NOT_AN_INTEGER));
 }
 
 function* answerSteps(view: View, keyRef: KeyRef, selection: Selection): InSteps<Reply> {

@@ -2,10 +2,9 @@
 import type { InSteps } from '../../base/in-steps.ts';
 import { SYNTAX_ERROR, fail, wrongArity } from '../../resp/errors.ts';
 import { OK, type Reply } from '../../resp/reply.ts';
-import { parseInt64 } from '../../values/integer.ts';
 import { byteLength, toReply } from '../../values/string.ts';
 import { AnswerSize } from '../framework/answer-size.ts';
-import type { Args } from '../framework/args.ts';
+import { type Args, mustIntegerIn } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { expiryOf, isRelative, notifyExpiry, takeExpiryChoice, type ExpiryChoice } from '../framework/expiry-time.ts';
 import { block, expiration, integer, key, many, oneOf, optional, text, token } from '../framework/grammar.ts';
@@ -102,8 +101,7 @@ const msetex = defineCommand({
     expiration(token('KEEPTTL')),
   ],
   run: (view, args): Reply => {
-    const count = parseInt64(args.bytes());
-    if (typeof count !== 'number' || count < 1 || count > KEY_COUNT_MAX) fail(BAD_KEY_COUNT);
+    const count = mustIntegerIn(args.bytes(), 1, KEY_COUNT_MAX, BAD_KEY_COUNT);
     if (count * 2 > args.remaining) fail(BAD_PAIR_COUNT);
     const pairs = { from: 2, end: 2 + count * 2 };
     args.skip(count * 2);

@@ -11,11 +11,12 @@ import {
   type Slots,
 } from '../../cluster/requests/slot-scans.ts';
 import { ANSWER_BYTES_MAX } from '../../commands/framework/answer-size.ts';
+import { mustIntegerIn } from '../../commands/framework/args.ts';
 import { after, block, integer, oneOf, optional, pattern, text, token } from '../../commands/framework/grammar.ts';
 import { scan as scanCommand } from '../../commands/keys/scans.ts';
 import { answerTooLarge, fail, SYNTAX_ERROR, unknownSubcommandOrArity } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../resp/reply.ts';
-import { mustIntegerAt, mustIntegerIn, textAt, upperAt } from '../arguments.ts';
+import { mustIntegerAt, textAt, upperAt } from '../arguments.ts';
 import { partitionsFor } from '../own-slots.ts';
 import { sessionCommand } from '../session/session-command.ts';
 import type { Session } from '../session/session.ts';

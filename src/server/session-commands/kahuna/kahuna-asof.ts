@@ -1,8 +1,9 @@
 /** KAHUNA.ASOF: later commands of the connection read a snapshot at a past timestamp (txn/past/as-of-reads.ts). */
+import { mustTimestamp } from '../../../commands/framework/args.ts';
 import { integer, oneOf, token } from '../../../commands/framework/grammar.ts';
 import { fail, mustNotBeFuture, AS_OF_BUSY } from '../../../resp/errors.ts';
 import { OK, type Reply } from '../../../resp/reply.ts';
-import { mustTimestamp, upperAt } from '../../arguments.ts';
+import { upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
 

@@ -3,10 +3,11 @@
  * sub-commands that store it.
  */
 import { msOfTimestamp } from '../../../base/hlc.ts';
+import { mustTimestamp } from '../../../commands/framework/args.ts';
 import { integer, text } from '../../../commands/framework/grammar.ts';
 import { fail, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
-import { mustTimestamp, textAt } from '../../arguments.ts';
+import { textAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';

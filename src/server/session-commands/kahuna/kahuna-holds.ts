@@ -1,8 +1,9 @@
 /** KAHUNA.HOLD: keeps a timestamp readable for as long as the client renews a lease. */
+import { mustIntegerIn } from '../../../commands/framework/args.ts';
 import { after, integer, text } from '../../../commands/framework/grammar.ts';
 import { BAD_TIMESTAMP, fail, mustNotBeFuture, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, type Reply } from '../../../resp/reply.ts';
-import { mustIntegerIn, textAt, upperAt } from '../../arguments.ts';
+import { textAt, upperAt } from '../../arguments.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
 import { helpCommand } from '../help.ts';

@@ -1,9 +1,10 @@
 /** KAHUNA.TX: interactive transactions, which a client runs command by command (txn/interactive/interactive.ts). */
 import type { OpenTransaction } from '../../../cluster/api.ts';
+import { mustIntegerIn, mustTimestamp } from '../../../commands/framework/args.ts';
 import { after, integer, oneOf, optional, token } from '../../../commands/framework/grammar.ts';
 import { fail, mustNotBeFuture, AS_OF_BUSY, SYNTAX_ERROR } from '../../../resp/errors.ts';
 import { ErrorReply, MapReply, OK, type Reply } from '../../../resp/reply.ts';
-import { mustIntegerIn, mustTimestamp, upperAt } from '../../arguments.ts';
+import { upperAt } from '../../arguments.ts';
 import { TRANSACTION_TIMEOUT_DEFAULT_MS, TRANSACTION_TIMEOUT_MAX_MS } from '../../limits.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { sessionContainer } from '../../session/session-container.ts';
