@@ -5,10 +5,11 @@ import { INVALID_CURSOR, SYNTAX_ERROR, cString, fail } from '../../resp/errors.t
 import { compileGlob } from '../../resp/glob.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
-import { VALUE_TYPES, type ValueType } from '../../values/value.ts';
+import { type Namespace, VALUE_TYPES, type ValueType } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, integer, optional, pattern, text } from '../framework/grammar.ts';
+import type { View } from '../framework/view.ts';
 
 export const SCAN_COUNT_DEFAULT = 10;
 const ANY_KEY = '*';
@@ -19,27 +20,36 @@ const CURSOR_MAX = 18_446_744_073_709_551_615n;
 /** A type that no key has: a scan for it continues and finds nothing, as in Redis. */
 const NO_TYPE = 0;
 
-export interface ScanOptions {
-  readonly cursor: bigint;
+interface ScanFilters {
   readonly count: number;
   readonly matches: (key: string) => boolean;
   /** See ScanRequest. */
   readonly filter: string;
   /** Undefined = any. */
   readonly type: number | undefined;
+  readonly isNamesOnly: boolean;
 }
 
-/** Reads `cursor [MATCH pattern] [COUNT count] [TYPE type]`, the last one only if `takesType`. */
-export function readScanOptions(args: Args, takesType: boolean): ScanOptions {
+/** Answers `cursor [MATCH pattern] [COUNT count] [TYPE type]`, the last one only if `takesType`. */
+export function scanNamespace(view: View, args: Args, namespace: Namespace, takesType = false): Reply {
   const cursor = readScanCursor(args);
-  return { cursor, ...readScanFilters(args, { takesType }) };
+  const { count, matches, filter, type } = readScanFilters(args, { takesType });
+  const page = view.keyspace.scan({
+    namespace,
+    cursor,
+    count,
+    matches,
+    filter,
+    ...(type === undefined ? {} : { type }),
+  });
+  return [String(page.next), page.keys];
 }
 
 /** Reads the options after the cursor. `namesOnlyWord` is the option that asks for names without their values. */
 export function readScanFilters(
   args: Args,
   { takesType, namesOnlyWord }: { readonly takesType: boolean; readonly namesOnlyWord?: string | undefined },
-): Omit<ScanOptions, 'cursor'> & { readonly isNamesOnly: boolean } {
+): ScanFilters {
   let isNamesOnly = false;
   let count = SCAN_COUNT_DEFAULT;
   let glob = ANY_KEY;
@@ -101,11 +111,7 @@ export const scan = defineCommand({
   ],
   countsLookups: false,
   allKeys: { kind: 'paged', cursorAt: 1, isPerMaster: true },
-  run: (view, args): Reply => {
-    const { type, ...options } = readScanOptions(args, true);
-    const page = view.keyspace.scan({ namespace: args.database, ...options, ...(type === undefined ? {} : { type }) });
-    return [String(page.next), page.keys];
-  },
+  run: (view, args): Reply => scanNamespace(view, args, args.database, true),
 });
 
 const keys = defineCommand({

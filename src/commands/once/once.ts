@@ -23,7 +23,7 @@ import { after, integer, key, many, text } from '../framework/grammar.ts';
 import type { CommandDefinition, DataCommand } from '../framework/spec.ts';
 import { takeArguments } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { readScanOptions } from '../keys/scans.ts';
+import { scanNamespace } from '../keys/scans.ts';
 import { NOT_COMMITTED } from './errors.ts';
 import { recordCommit, recordedReply, recordReply, type RecordRequest } from './record.ts';
 
@@ -119,10 +119,8 @@ export const listSpec = internal({
   args: [integer('cursor'), after('COUNT', integer('count'))],
   allKeys: { kind: 'paged', cursorAt: 1 },
   run: (view, args) => {
-    const { cursor, count, matches, filter } = readScanOptions(args, false);
     view.countsLookups = false;
-    const page = view.keyspace.scan({ namespace: ONCE_NAMESPACE, cursor, count, matches, filter });
-    return [String(page.next), page.keys];
+    return scanNamespace(view, args, ONCE_NAMESPACE);
   },
 });
 

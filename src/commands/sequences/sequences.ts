@@ -22,7 +22,7 @@ import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import { after, block, integer, key, oneOf, optional, pattern, text, token } from '../framework/grammar.ts';
 import { REMOVES } from '../framework/key-uses.ts';
-import { readScanOptions } from '../keys/scans.ts';
+import { scanNamespace } from '../keys/scans.ts';
 import { defineContainerWithHelp } from '../framework/syntax.ts';
 import type { View } from '../framework/view.ts';
 import { hasWord } from '../locks/arguments.ts';
@@ -46,11 +46,10 @@ import {
 import { allocateOnce, type Draw } from './ids.ts';
 
 /** Sequences belong to no database, and are always durable. */
-const ON_SEQUENCES = { namespace: SEQUENCE_NAMESPACE, asksEphemeral: (): boolean => false };
+const ON_SEQUENCES = { group: 'kahuna', namespace: SEQUENCE_NAMESPACE, asksEphemeral: () => false } as const;
 
 const create = defineCommand({
   name: 'KAHUNA.SEQ|CREATE',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Creates a sequence. Does nothing if it already exists with the same parameters.',
   complexity: 'O(1)',
@@ -92,7 +91,6 @@ function readParameters(args: Args): SequenceParameters {
 
 const updateCommand = defineCommand({
   name: 'KAHUNA.SEQ|UPDATE',
-  group: 'kahuna',
   since: '0.3.0',
   summary: 'Changes the increment or the maximum of a sequence, or moves it forward. No value can repeat.',
   complexity: 'O(1)',
@@ -136,7 +134,6 @@ const IDEMPOTENCY = optional(
 
 const next = defineCommand({
   name: 'KAHUNA.SEQ|NEXT',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Returns the next value of a sequence. A repeated idempotency id returns the same value again.',
   complexity: 'O(1)',
@@ -149,7 +146,6 @@ const next = defineCommand({
 
 const reserve = defineCommand({
   name: 'KAHUNA.SEQ|RESERVE',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Reserves consecutive values of a sequence, either all or none. Returns the first and the last.',
   complexity: 'O(1)',
@@ -166,26 +162,23 @@ const reserve = defineCommand({
   },
 });
 
+const ALLOCATION_REFUSALS = {
+  exhausted: SEQUENCE_EXHAUSTED,
+  mismatch: IDEMPOTENCY_MISMATCH,
+  windowFull: idempotencyWindowFull(IDEMPOTENCY_IDS_MAX),
+};
+
 function take(view: View, draw: Draw): { readonly first: Reply; readonly last: Reply } {
   const { name } = draw;
   const sequence = findSequence(view, name) ?? fail(NO_SEQUENCE);
   const allocation = allocateOnce(view, sequence, draw);
-  switch (allocation) {
-    case 'exhausted':
-      return fail(SEQUENCE_EXHAUSTED);
-    case 'mismatch':
-      return fail(IDEMPOTENCY_MISMATCH);
-    case 'windowFull':
-      return fail(idempotencyWindowFull(IDEMPOTENCY_IDS_MAX));
-    default:
-      if (allocation.sequence !== sequence) view.put(SEQUENCE_NAMESPACE, name, allocation.sequence, 0);
-      return { first: int64(allocation.first) ?? 0, last: int64(allocation.last) ?? 0 };
-  }
+  if (typeof allocation === 'string') return fail(ALLOCATION_REFUSALS[allocation]);
+  if (allocation.sequence !== sequence) view.put(SEQUENCE_NAMESPACE, name, allocation.sequence, 0);
+  return { first: int64(allocation.first) ?? 0, last: int64(allocation.last) ?? 0 };
 }
 
 const get = defineCommand({
   name: 'KAHUNA.SEQ|GET',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Returns the parameters and the state of a sequence.',
   complexity: 'O(1)',
@@ -208,7 +201,6 @@ const get = defineCommand({
 
 const deleteCommand = defineCommand({
   name: 'KAHUNA.SEQ|DELETE',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Deletes a sequence. A sequence created later under the same name starts over.',
   complexity: 'O(1)',
@@ -221,7 +213,6 @@ const deleteCommand = defineCommand({
 
 const list = defineCommand({
   name: 'KAHUNA.SEQ|LIST',
-  group: 'kahuna',
   since: '0.1.0',
   summary: 'Iterates over the names of sequences.',
   complexity: 'O(1) for every call. O(N) for a complete iteration, where N is the number of sequences.',
@@ -229,11 +220,7 @@ const list = defineCommand({
   ...ON_SEQUENCES,
   args: [integer('cursor'), optional(after('MATCH', pattern())), optional(after('COUNT', integer('count')))],
   allKeys: { kind: 'paged', cursorAt: 2 },
-  run: (view, args): Reply => {
-    const { cursor, count, matches, filter } = readScanOptions(args, false);
-    const page = view.keyspace.scan({ namespace: SEQUENCE_NAMESPACE, cursor, count, matches, filter });
-    return [String(page.next), page.keys];
-  },
+  run: (view, args): Reply => scanNamespace(view, args, SEQUENCE_NAMESPACE),
 });
 
 function readName(args: Args): string {
