@@ -2,35 +2,13 @@
  * The replies of COMMAND INFO and COMMAND DOCS for one command spec (server.c addReplyCommandInfo,
  * addReplyCommandDocs).
  */
-import type { ArgSpec, CommandSpec, HiddenKeys } from '../commands/framework/spec.ts';
+import { type ArgSpec, COMMAND_FLAGS, type CommandSpec, type HiddenKeys } from '../commands/framework/spec.ts';
 import type { KeyUse } from '../commands/framework/key-uses.ts';
 import { MapReply, SetReply, Status } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
 import { ACL_CATEGORIES } from './access/acl-categories.ts';
 import type { CommandEntry } from './command-entry.ts';
 import { tipsOf } from '../commands/framework/tips.ts';
-
-/** The order in which Redis lists flags (server.c addReplyFlagsForCommand). */
-const FLAG_ORDER = [
-  'write',
-  'readonly',
-  'denyoom',
-  'admin',
-  'pubsub',
-  'noscript',
-  'blocking',
-  'loading',
-  'stale',
-  'skip_monitor',
-  'skip_slowlog',
-  'asking',
-  'fast',
-  'no_auth',
-  'no_mandatory_keys',
-  'no_multi',
-  'movablekeys',
-  'allow_busy',
-] as const;
 
 export function keyUseReply(use: KeyUse): Reply {
   return new SetReply(use.map((flag) => new Status(flag)));
@@ -42,7 +20,7 @@ export function commandInfo(entry: CommandEntry, isPart: boolean): Reply {
   return [
     entry.fullName,
     spec.arity,
-    new SetReply(FLAG_ORDER.filter((flag) => spec.flags.includes(flag)).map((flag) => new Status(flag))),
+    new SetReply(COMMAND_FLAGS.filter((flag) => spec.flags.includes(flag)).map((flag) => new Status(flag))),
     spec.keys.first,
     spec.keys.last,
     spec.keys.step,

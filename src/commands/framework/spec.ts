@@ -30,26 +30,29 @@ export type CommandGroup =
   | 'pubsub'
   | 'kahuna';
 
-/** Redis's command flags, by their names in COMMAND INFO. */
-export type CommandFlag =
-  | 'write'
-  | 'readonly'
-  | 'denyoom'
-  | 'admin'
-  | 'pubsub'
-  | 'noscript'
-  | 'blocking'
-  | 'loading'
-  | 'stale'
-  | 'skip_monitor'
-  | 'skip_slowlog'
-  | 'asking'
-  | 'fast'
-  | 'no_auth'
-  | 'no_mandatory_keys'
-  | 'no_multi'
-  | 'movablekeys'
-  | 'allow_busy';
+/** Redis's command flags, by their names and in their order in COMMAND INFO (server.c addReplyFlagsForCommand). */
+export const COMMAND_FLAGS = [
+  'write',
+  'readonly',
+  'denyoom',
+  'admin',
+  'pubsub',
+  'noscript',
+  'blocking',
+  'loading',
+  'stale',
+  'skip_monitor',
+  'skip_slowlog',
+  'asking',
+  'fast',
+  'no_auth',
+  'no_mandatory_keys',
+  'no_multi',
+  'movablekeys',
+  'allow_busy',
+] as const;
+
+export type CommandFlag = (typeof COMMAND_FLAGS)[number];
 
 /** The argument grammar, as COMMAND DOCS reports it. */
 export interface ArgSpec {

@@ -49,16 +49,11 @@ const OWN_COMMANDS: Readonly<Record<string, number>> = {
  * Redis forbids most of them too; it answers MEMORY, MIGRATE, SLOWLOG, LASTSAVE and LOLWUT.
  */
 const FORBIDDEN_COMMANDS = [
-  'ACL',
   'ASKING',
   'AUTH',
   'BGREWRITEAOF',
   'BGSAVE',
-  'CLIENT',
-  'CLUSTER',
   'CLUSTERSCAN',
-  'COMMANDLOG',
-  'CONFIG',
   'DEBUG',
   'DISCARD',
   'EVAL',
@@ -69,24 +64,16 @@ const FORBIDDEN_COMMANDS = [
   'FAILOVER',
   'FCALL',
   'FCALL_RO',
-  'FUNCTION',
   'HELLO',
   'KAHUNA.ASOF',
-  'KAHUNA.BACKUP',
-  'KAHUNA.CLUSTER',
   'KAHUNA.EXPLAIN',
-  'KAHUNA.HOLD',
   'KAHUNA.FORGET',
   'KAHUNA.ONCE',
   'KAHUNA.RANGE',
   'KAHUNA.TIME',
-  'KAHUNA.TX',
   'KAHUNA.WATCH',
   'LASTSAVE',
-  'LATENCY',
   'LOLWUT',
-  'MEMORY',
-  'MODULE',
   'MIGRATE',
   'MONITOR',
   'MULTI',
@@ -101,11 +88,8 @@ const FORBIDDEN_COMMANDS = [
   'RESET',
   'ROLE',
   'SAVE',
-  'SCRIPT',
-  'SENTINEL',
   'SHUTDOWN',
   'SLAVEOF',
-  'SLOWLOG',
   'SSUBSCRIBE',
   'SUBSCRIBE',
   'SUNSUBSCRIBE',
@@ -115,7 +99,7 @@ const FORBIDDEN_COMMANDS = [
   'WAITAOF',
   'WATCH',
 ];
-/** The forbidden commands that need a subcommand. */
+/** Further forbidden commands, which need a subcommand. */
 const FORBIDDEN_CONTAINERS = new Set([
   'ACL',
   'CLIENT',
@@ -205,7 +189,7 @@ export class CommandLookup {
     }
     const arity = Object.hasOwn(OWN_COMMANDS, name) ? OWN_COMMANDS[name] : undefined;
     if (arity !== undefined) return { ...rest, arity, isForbidden: false };
-    if (!FORBIDDEN_COMMANDS.includes(name)) return undefined;
-    return { ...rest, arity: FORBIDDEN_CONTAINERS.has(name) ? -2 : -1, isForbidden: true };
+    if (FORBIDDEN_CONTAINERS.has(name)) return { ...rest, arity: -2, isForbidden: true };
+    return FORBIDDEN_COMMANDS.includes(name) ? { ...rest, arity: -1, isForbidden: true } : undefined;
   }
 }
