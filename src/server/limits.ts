@@ -176,10 +176,6 @@ export const ACL_LOG_OBJECT_BYTES_MAX = 1_024;
 /** Samples kept for each event of LATENCY HISTORY (LATENCY_TS_LEN of Redis). */
 export const LATENCY_SAMPLES_MAX = 160;
 
-/** Scripts whose SHA1 is remembered by body, so that a repeated EVAL hashes nothing; and the largest such body. */
-export const SCRIPT_DIGESTS_MAX = 256;
-export const SCRIPT_DIGEST_BODY_BYTES_MAX = 8 * 1024;
-
 /** DEBUG SLEEP blocks one session, never the node, and at most this long. Milliseconds. */
 export const DEBUG_SLEEP_MS_MAX = 60_000;
 

@@ -8,7 +8,7 @@ import type { Reply } from '../../resp/reply.ts';
 import type { Args } from '../framework/args.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand, ScriptRequests } from '../framework/spec.ts';
-import { integer, key, many, optional, text } from '../framework/grammar.ts';
+import { text } from '../framework/grammar.ts';
 import { READS_AND_UPDATES } from '../framework/key-uses.ts';
 import type { FoundFunction } from '../framework/libraries.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
@@ -17,7 +17,7 @@ import { clientOf, PLAIN_CLIENT, readerIn, type ScriptClient } from './read-keys
 import { decodeSender } from './sender.ts';
 import type { ScriptRunners } from './script-runner.ts';
 import type { View } from '../framework/view.ts';
-import { keyCountOf, WORST_READ, WORST_WRITE } from './script-request.ts';
+import { keyCountOf, KEYS_AND_ARGUMENTS, SCRIPT_FLAGS, WORST_READ, WORST_WRITE } from './script-request.ts';
 
 /** The functions as this node knows them. */
 export interface FunctionSource {
@@ -57,15 +57,14 @@ export function createFunctionCommands(
     script: 'function',
     scriptRequests,
     complexity: 'Depends on the function that is executed.',
-    args: [text('function'), integer('numkeys'), optional(many(key())), optional(many(text('arg')))],
+    args: [text('function'), ...KEYS_AND_ARGUMENTS],
   } as const;
-  const flags = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys'] as const;
   const specs = [
     defineCommand({
       ...shared,
       name: 'FCALL',
       summary: 'Runs a function of a library.',
-      flags,
+      flags: SCRIPT_FLAGS,
       keyUses: [READS_AND_UPDATES],
       keyNotes: WORST_WRITE,
       run: (view, args) => run(view, args, false, PLAIN_CLIENT),
@@ -74,13 +73,13 @@ export function createFunctionCommands(
       ...shared,
       name: 'FCALL_RO',
       summary: 'Runs a read-only function.',
-      flags: [...flags, 'readonly'],
+      flags: [...SCRIPT_FLAGS, 'readonly'],
       keyNotes: WORST_READ,
       run: (view, args) => run(view, args, true, PLAIN_CLIENT),
     }),
   ];
-  const sent = specs.map((spec): DataCommand => {
-    return {
+  const sent = specs.map(
+    (spec): DataCommand => ({
       ...spec,
       name: `%${spec.name}`,
       origin: 'node for client',
@@ -89,8 +88,8 @@ export function createFunctionCommands(
         if (revision > source.revision) fail(BEHIND);
         return run(view, args, spec.isReadonly, clientOf(rights, callerOf));
       },
-    };
-  });
+    }),
+  );
   return [...specs, ...sent];
 }
 
