@@ -3,9 +3,10 @@
  * in inline requests, `include path` inserts another file at that point. This file reads them, and rewrites them for
  * CONFIG REWRITE.
  */
+import { messageOf } from '../base/errors.ts';
 import { quoteWord, splitQuotedWords } from '../base/quoted-words.ts';
 import { closestName, didYouMean } from '../base/similar-names.ts';
-import { defaultValues, findSetting, joinWords, SettingError, SETTING_NAMES, textOf, withText } from './live.ts';
+import { defaultValues, findSetting, joinWords, SETTING_NAMES, SettingError, textOf, withValidText } from './live.ts';
 import { isIgnored, isStockLine, refusalOf } from './foreign.ts';
 import type { Problems } from './problems.ts';
 import type { SettingName, SettingValues } from './settings.ts';
@@ -43,15 +44,11 @@ export function readConfigFile(path: string, context: FileContext, depth = 0): F
   const lines = problems.attempt(() => readLines(readOrExplain(path, context.readFile), path)) ?? [];
   return lines.flatMap((raw, i) => {
     const location = `${path}:${i + 1}`;
-    return problems.attempt(() => readLine(raw, location, { context, depth })) ?? [];
+    return problems.attempt(() => readLine(raw, location, context, depth)) ?? [];
   });
 }
 
-function readLine(
-  raw: string,
-  location: string,
-  { context, depth }: { readonly context: FileContext; readonly depth: number },
-): FileLine[] {
+function readLine(raw: string, location: string, context: FileContext, depth: number): FileLine[] {
   const words = wordsOf(raw);
   if (words === null) throw new SettingError('malformed', null, `${location}: unbalanced quotes`);
   const [given, ...values] = words;
@@ -111,8 +108,7 @@ function readOrExplain(path: string, readFile: ReadFile): Uint8Array {
   try {
     return readFile(path);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new SettingError('unreadable', null, `cannot read the configuration file ${path}: ${reason}`);
+    throw new SettingError('unreadable', null, `cannot read the configuration file ${path}: ${messageOf(error)}`);
   }
 }
 
@@ -155,12 +151,8 @@ export function rewriteConfigFile(content: Uint8Array, values: SettingValues, de
  * one is kept.
  */
 function saysAll(name: SettingName, text: string, values: SettingValues): boolean {
-  try {
-    return textOf(withText(defaultValues(), name, text), name) === textOf(values, name);
-  } catch (error) {
-    if (error instanceof SettingError) return false;
-    throw error;
-  }
+  const read = withValidText(defaultValues(), name, text);
+  return read !== null && textOf(read, name) === textOf(values, name);
 }
 
 function mustBeWritten(name: SettingName, values: SettingValues, defaults: SettingValues): boolean {

@@ -101,7 +101,7 @@ export function shownTextOf(values: SettingValues, name: SettingName): string {
 }
 
 /** As `withText`, but null if the text is invalid. */
-function withValidText(values: SettingValues, name: SettingName, text: string): SettingValues | null {
+export function withValidText(values: SettingValues, name: SettingName, text: string): SettingValues | null {
   if (text === textOf(values, name)) return values;
   try {
     return withText(values, name, text);

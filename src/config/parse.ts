@@ -4,6 +4,7 @@
  * start, and the error lists all of them with reasons. Unknown variables do not, because applications that use Kahuna
  * have variables with the same prefix, such as KAHUNA_URL.
  */
+import { messageOf } from '../base/errors.ts';
 import { closestName, didYouMean } from '../base/similar-names.ts';
 import { isOfOthers } from './foreign.ts';
 import { type FileContext, type FileLine, maybeSetting, readConfigFile } from './file.ts';
@@ -108,19 +109,19 @@ function withGiven(values: SettingValues, { name, text, location }: Given): Sett
 /** `--name value…`, `--name=value`; all words up to the next flag belong to the value. */
 function readFlags(words: readonly string[], { problems, ignored }: FileContext): Given[] {
   const given: Given[] = [];
-  const location = 'command line';
   for (let i = 0; i < words.length; ) {
     const word = words[i++] ?? '';
     const start = i;
     while (i < words.length && words[i]?.startsWith('--') !== true) i++;
     const flag = problems.attempt(() => readFlag(word, words.slice(start, i), ignored));
-    if (flag !== undefined && flag !== null) given.push({ ...flag, location });
+    if (flag !== undefined && flag !== null) given.push(flag);
   }
   return given;
 }
 
 /** Null for an ignored setting. */
-function readFlag(word: string, following: readonly string[], ignored: Set<string>): Omit<Given, 'location'> | null {
+function readFlag(word: string, following: readonly string[], ignored: Set<string>): Given | null {
+  const location = 'command line';
   const unexpected = (stray: string, suggestion = ''): SettingError =>
     new SettingError(
       'malformed',
@@ -136,10 +137,10 @@ function readFlag(word: string, following: readonly string[], ignored: Set<strin
   if (name === undefined) return null;
   if (equals !== -1) {
     if (following[0] !== undefined) throw unexpected(following[0]);
-    return { name, text: word.slice(equals + 1) };
+    return { name, text: word.slice(equals + 1), location };
   }
   if (following.length === 0) throw new SettingError('invalid', flag, 'a value is missing');
-  return { name, text: joinWords(name, following, 'command line') };
+  return { name, text: joinWords(name, following, location), location };
 }
 
 /** As `maybeSetting`, for a flag without its dashes. `ownFlags` are those of the program that are no settings. */
@@ -180,8 +181,7 @@ function withSecretFile(values: SettingValues, readFile: ReadFile): SettingValue
   try {
     content = readFile(path);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new SettingError('unreadable', 'cluster-secret-file', `cannot read ${path}: ${reason}`);
+    throw new SettingError('unreadable', 'cluster-secret-file', `cannot read ${path}: ${messageOf(error)}`);
   }
   const secret = decodeUtf8(readLines(content, path)[0] ?? '')?.trim();
   if (secret === undefined) throw new SettingError('unreadable', 'cluster-secret-file', `${path} is not UTF-8`);

@@ -125,16 +125,14 @@ interface Claim {
   /** Entries that are not pending become so. */
   readonly isForced: boolean;
   readonly onlyIds: boolean;
+  readonly nowMs: number;
+  readonly size: AnswerSize;
 }
 
 type Claimed = { readonly reply: Reply } | 'deleted' | 'left';
 
 /** Assigns an entry to the consumer. An entry that has been deleted is no longer pending. */
-function claimEntry(
-  { stream, group }: Membership,
-  id: StreamId,
-  claim: Claim & { readonly nowMs: number; readonly size: AnswerSize },
-): Claimed {
+function claimEntry({ stream, group }: Membership, id: StreamId, claim: Claim): Claimed {
   const packed = stream.entry(id);
   const pending = group.pending(id);
   if (packed === undefined) {
@@ -237,11 +235,7 @@ function readClaimOptions(
   return { deliveredAtMs, count, isForced, onlyIds, lastId };
 }
 
-function* claimSteps(
-  membership: Membership,
-  ids: readonly StreamId[],
-  claim: Claim & { readonly nowMs: number; readonly size: AnswerSize },
-): InSteps<Reply> {
+function* claimSteps(membership: Membership, ids: readonly StreamId[], claim: Claim): InSteps<Reply> {
   const found: Reply[] = [];
   for (const [i, id] of ids.entries()) {
     const claimed = claimEntry(membership, id, claim);
@@ -297,7 +291,7 @@ const xautoclaim = defineCommand({
 function* autoclaimSteps(
   membership: Membership,
   { from, count }: { readonly from: StreamId; readonly count: number },
-  claim: Claim & { readonly nowMs: number; readonly size: AnswerSize },
+  claim: Claim,
 ): InSteps<Reply> {
   const { group } = membership;
   // Fetches one entry more than the call may examine; the next call begins at that one.
