@@ -67,7 +67,7 @@ export interface ServerContext {
   readonly cluster: Cluster;
   readonly table: CommandTable;
   /** The internal command that WATCH reads versions with. */
-  readonly watchVersions: DataCommand | null;
+  readonly watchVersions: DataCommand;
   readonly admission: Admission;
   readonly clientMemory: ClientMemory;
   readonly keptLeaseTotal: KeptLeaseTotal;

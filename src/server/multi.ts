@@ -253,7 +253,7 @@ export async function watch(session: Session, argv: readonly Buffer[]): Promise<
   if (session.watched.length + keys.length > WATCHED_KEYS_MAX) {
     return fail(genericError(`too many watched keys (at most ${WATCHED_KEYS_MAX})`));
   }
-  const command = mustExist(session.context.watchVersions, 'no command spec reads the versions of keys');
+  const command = session.context.watchVersions;
   const answers = await Promise.all(
     keysByPartition(session, keys).map(async (partitionKeys) => {
       const reply = await session.submitInBackground({ command, argv: [WATCH_NAME, ...partitionKeys], database });

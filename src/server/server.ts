@@ -10,9 +10,8 @@ import { eventBitsOf } from '../commands/framework/key-events.ts';
 import { ScriptDigests } from '../commands/scripts/script-digests.ts';
 import { rewriteConfigFile } from '../config/file.ts';
 import { SETTING_NAMES, type Settings, textOf } from '../config/live.ts';
+import type { SettingsRecord } from '../config/settings-record.ts';
 import type { SettingName } from '../config/settings.ts';
-import { SettingsRecord } from '../config/settings-record.ts';
-import { genericError } from '../resp/errors.ts';
 import { RequestNames } from '../resp/request-names.ts';
 import { Allowances } from './access/allowances.ts';
 import { UsersFile } from './access/users-file.ts';
@@ -37,7 +36,7 @@ import { startHousekeeping } from './housekeeping.ts';
 import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';
 import { AdminService } from './observe/admin-http.ts';
-import { allocatedBytesOf, unknownProcess } from './observe/process-info.ts';
+import { allocatedBytesOf } from './observe/process-info.ts';
 import type { ProcessFacts } from './observe/process-info.ts';
 import { LatencyMonitor } from './observe/latency.ts';
 import { Monitors } from './observe/monitor.ts';
@@ -53,40 +52,35 @@ import type { ServerComponents } from './server-components.ts';
 import { ClientDrain } from './session/client-drain.ts';
 import { runOf } from './session/session-command.ts';
 import { TickQueue } from './session/tick-queue.ts';
-import { noTls, type Tls } from './tls.ts';
+import type { Tls } from './tls.ts';
 import { Tracking } from './tracking/tracking.ts';
 
 export interface ServerOptions {
   readonly platform: Platform;
-  /** With its certificates loaded; absent = there is no TLS. */
-  readonly tls?: Tls;
+  /** With its certificates loaded. */
+  readonly tls: Tls;
   readonly settings: Settings;
-  /** Absent = this is the node's first start. */
-  readonly settingsRecord?: SettingsRecord;
+  readonly settingsRecord: SettingsRecord;
   readonly cluster: Cluster;
   readonly dataCommands: readonly DataCommand[];
   /** Answers the versions of the keys in argv[1…], which WATCH remembers. Not callable by clients. */
-  readonly watchVersions?: DataCommand;
-  /**
-   * Checks a script before the catalogue takes it; absent = every script is accepted, and checked only where it runs.
-   */
-  readonly compileScript?: CompileScript;
-  /** Absent = there are no functions. */
-  readonly loadLibrary?: LoadLibrary;
-  /** Absent = no scripts run here. */
-  readonly pausedScripts?: ReadonlySet<RunningScript>;
-  /** Absent or null = there is no audit log. */
-  readonly auditOutput?: AuditOutput | null;
-  /** Absent or null = the node stores no backups. */
-  readonly backupRunner?: BackupRunner | null;
+  readonly watchVersions: DataCommand;
+  /** Checks a script before the catalogue takes it. */
+  readonly compileScript: CompileScript;
+  readonly loadLibrary: LoadLibrary;
+  readonly pausedScripts: ReadonlySet<RunningScript>;
+  /** Null = there is no audit log. */
+  readonly auditOutput: AuditOutput | null;
+  /** Null = the node stores no backups. */
+  readonly backupRunner: BackupRunner | null;
   /** The files of the console's page by name; absent = the page is not served. */
   readonly consoleFiles?: ReadonlyMap<string, string> | undefined;
   readonly log: Logger;
   /** Kahuna's own version. */
   readonly version: string;
-  readonly facts?: ProcessFacts;
-  /** Path of the configuration file, for CONFIG REWRITE; absent or empty without one. */
-  readonly configPath?: string;
+  readonly facts: ProcessFacts;
+  /** Path of the configuration file, for CONFIG REWRITE; empty without one. */
+  readonly configPath: string;
   /** The settings with which the node would start now. Needed with `configPath`. */
   readonly rereadSettings?: (() => Settings) | undefined;
   /** SHUTDOWN was called; the owner of the process must exit. */
@@ -183,16 +177,16 @@ function buildComponents(
   options: ServerOptions,
   listening: Pick<ServerComponents, 'port' | 'rolePort' | 'listenOn'>,
 ): ServerComponents {
-  const { platform, settings, auditOutput = null } = options;
+  const { platform, settings, cluster, log, auditOutput, facts } = options;
   const monitors = new Monitors();
-  const clients = new Clients(options.cluster.self.id, monitors, () => server);
-  const remoteClients = new RemoteClients(options.cluster.peerClients, clients, () => server);
+  const clients = new Clients(cluster.self.id, monitors, () => server);
+  const remoteClients = new RemoteClients(cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {
     gate.update();
-    options.cluster.pauseExpiry(pause.mode !== 'none');
+    cluster.pauseExpiry(pause.mode !== 'none');
     if (pause.mode === 'none') clients.resume('paused');
   });
-  const gate: ServerGate = new ServerGate({ cluster: options.cluster, monitors, pause });
+  const gate: ServerGate = new ServerGate({ cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({
     ...options,
     outlasted: () => server.sentinel.dropClients(),
@@ -200,13 +194,13 @@ function buildComponents(
   });
   const table = new CommandTable(options.dataCommands, sessionCommands);
   const users = new Users({
-    catalog: options.cluster.users,
+    catalog: cluster.users,
     table,
     password: () => settings.values.requirepass,
     isAllChannels: () => settings.values['acl-pubsub-default'] === 'allchannels',
   });
   const stats = new ServerStats();
-  const allowances = new Allowances(settings, { platform, stats, log: options.log });
+  const allowances = new Allowances(settings, { platform, stats, log });
   settings.onChange('user-limits', () => {
     allowances.settingChanged();
     for (const session of clients.all()) session.updateAllowance();
@@ -219,42 +213,35 @@ function buildComponents(
   settings.onChange('requirepass', () => {
     users.passwordChanged();
   });
-  const live = new LiveSettings(settings, options.facts?.totalMemoryBytes ?? 0);
+  const live = new LiveSettings(settings, facts.totalMemoryBytes);
   const latency = new LatencyMonitor();
   const tickQueue = new TickQueue(platform.timers);
   const subscribers = new SubscriberRegistry();
-  options.cluster.pubsub.attach(subscribers);
-  const wantEvents = (): void =>
-    void options.cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
+  cluster.pubsub.attach(subscribers);
+  const wantEvents = (): void => void cluster.pubsub.wantEvents(eventBitsOf(settings.values['notify-keyspace-events']));
   settings.onChange('notify-keyspace-events', wantEvents);
   wantEvents();
   const usersFile = new UsersFile({
     disk: platform.disk,
     timers: platform.timers,
-    log: options.log,
+    log,
     settings,
-    record: options.settingsRecord ?? new SettingsRecord(),
+    record: options.settingsRecord,
     users,
   });
   const context: Omit<ServerComponents, 'recorder' | 'executor' | 'dispatcher'> = {
     platform,
-    tls: options.tls ?? noTls,
+    tls: options.tls,
     settings,
     live,
-    cluster: options.cluster,
+    cluster,
     table,
-    watchVersions: options.watchVersions ?? null,
+    watchVersions: options.watchVersions,
     gate,
     clients,
     remoteClients,
-    admission: new Admission({ platform, tickQueue, cluster: options.cluster, settings, live }),
-    clientMemory: new ClientMemory({
-      timers: platform.timers,
-      log: options.log,
-      stats,
-      limit: live,
-      holders: () => clients.all(),
-    }),
+    admission: new Admission({ platform, tickQueue, cluster, settings, live }),
+    clientMemory: new ClientMemory({ timers: platform.timers, log, stats, limit: live, holders: () => clients.all() }),
     keptLeaseTotal: { count: 0 },
     tickQueue,
     requestNames: new RequestNames(),
@@ -271,33 +258,28 @@ function buildComponents(
     usersFile,
     aclLog: new AclLog(() => settings.values['acllog-max-len']),
     audit: auditOutput === null ? null : new AuditLog(auditOutput, platform.timers),
-    backupJobs: new BackupJobs({
-      runner: options.backupRunner ?? null,
-      cluster: options.cluster,
-      platform,
-      log: options.log,
-    }),
+    backupJobs: new BackupJobs({ runner: options.backupRunner, cluster, platform, log }),
     allowances,
     scriptDigests: new ScriptDigests(),
     subscribers,
     sentinel: new Sentinel({ ...options, ...listening, clients, subscribers, freezeWatch, pause }),
     tracking: new Tracking({
-      cluster: options.cluster,
+      cluster,
       timers: platform.timers,
       tickQueue,
       keysMax: () => settings.values['tracking-table-max-keys'],
       client: (id) => clients.get(id),
       remoteClients,
     }),
-    compileScript: options.compileScript ?? acceptAnyScript,
-    loadLibrary: options.loadLibrary ?? (() => genericError('there are no functions here')),
-    pausedScripts: options.pausedScripts ?? new Set(),
-    facts: options.facts ?? unknownProcess,
+    compileScript: options.compileScript,
+    loadLibrary: options.loadLibrary,
+    pausedScripts: options.pausedScripts,
+    facts,
     memoryPeak: { bytes: 0 },
-    startupBytes: allocatedBytesOf((options.facts ?? unknownProcess).memory()),
-    configPath: options.configPath ?? '',
+    startupBytes: allocatedBytesOf(facts.memory()),
+    configPath: options.configPath,
     rewriteConfiguration: rewriterOf(options, usersFile),
-    log: options.log,
+    log,
     version: options.version,
     consoleFiles: options.consoleFiles ?? new Map(),
     startedMs: platform.clock.monotonicMs(),
@@ -311,16 +293,14 @@ function buildComponents(
   );
   const dispatcher = new Dispatcher(context, new RequestChecks(context, gate), executor);
   const server: ServerComponents = { ...context, recorder, executor, dispatcher };
-  options.cluster.pubsub.onScriptReads = (reads) => server.tracking.scriptHasRead(reads);
+  cluster.pubsub.onScriptReads = (reads) => server.tracking.scriptHasRead(reads);
   settings.onChange('tracking-table-max-keys', () => server.tracking.limitChanged());
   return server;
 }
 
-const acceptAnyScript: CompileScript = () => null;
-
 /** CONFIG REWRITE: the file as it is now, with the settings in force. */
 function rewriterOf(options: ServerOptions, usersFile: UsersFile): (() => Promise<void>) | null {
-  const { configPath: path = '', platform, settings, cluster } = options;
+  const { configPath: path, platform, settings, cluster } = options;
   if (path === '') return null;
   return async () => {
     const content = await platform.disk.readFile(path);

@@ -20,7 +20,7 @@ import { startNode } from '../../src/node/compose.ts';
 import { presentTopology } from '../../src/node/membership.ts';
 import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { storeOpener } from '../../src/node/platform/platform-store.ts';
-import { unknownProcess } from '../../src/server/observe/process-info.ts';
+import { unknownProcess } from '../doubles/unknown-process.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 
 /** A full and an incremental backup that must stay readable. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { memorySharesOf } from '../../src/config/memory-shares.ts';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
-import { unknownProcess } from '../../src/server/observe/process-info.ts';
+import { unknownProcess } from '../doubles/unknown-process.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 const MB = 2 ** 20;

@@ -14,13 +14,13 @@ import { ReplyDecoder } from '../../src/resp/decode.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import { createScriptHost, type ScriptHost } from '../../src/scripting/host.ts';
 import type { ShutdownRequest } from '../../src/server/context.ts';
-import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { MemoryDisk } from '../doubles/memory-disk.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import { MemoryDevice } from '../doubles/memory-store.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
+import { unknownProcess } from '../doubles/unknown-process.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { loadHashes } from '../../src/base/hashes.ts';
 

@@ -10,7 +10,7 @@ import { startNode } from '../../src/node/compose.ts';
 import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
 import { createScriptHost } from '../../src/scripting/host.ts';
-import { unknownProcess } from '../../src/server/observe/process-info.ts';
+import { unknownProcess } from '../doubles/unknown-process.ts';
 
 export async function unpack(folder, directory) {
   for (const name of await readdir(folder)) {

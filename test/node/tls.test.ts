@@ -17,6 +17,7 @@ import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { PlatformTls } from '../../src/node/tls/platform-tls.ts';
 import { createServer, type Server } from '../../src/server/server.ts';
 import { MemoryCluster } from '../doubles/memory-cluster.ts';
+import { bareOptions } from '../server/bare-options.ts';
 import { encode, memoryCommands } from '../server/harness.ts';
 import { type Certificate, makeCertificate } from '../support/certificates.ts';
 
@@ -79,14 +80,13 @@ describe('TLS', () => {
     const cluster = new MemoryCluster(platform.timers);
     cluster.isReady = true;
     const server = createServer({
+      ...bareOptions(),
       platform,
       tls: loaded(changed),
       settings: new Settings(valuesWith(changed)),
       cluster,
       dataCommands: memoryCommands,
       log,
-      version: '0.1.0',
-      onShutdown: () => undefined,
     });
     await server.start();
     endings.push(() => server.close());

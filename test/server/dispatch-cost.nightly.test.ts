@@ -10,6 +10,7 @@ import type { Work } from '../../src/cluster/work.ts';
 import { Settings } from '../../src/config/live.ts';
 import { createServer } from '../../src/server/server.ts';
 import { MemoryCluster } from '../doubles/memory-cluster.ts';
+import { bareOptions } from './bare-options.ts';
 import { encode, memoryCommands } from './harness.ts';
 
 const USEC_MAX = 8;
@@ -93,13 +94,12 @@ async function startServer(cluster: MemoryCluster, timers: Timers): Promise<read
     },
   };
   const server = createServer({
+    ...bareOptions(),
     platform: platform as Platform,
     settings: new Settings({ ...new Settings().values, bind: ['127.0.0.1'] }),
     cluster,
     dataCommands: memoryCommands,
     log: silentLogger,
-    version: '0.1.0',
-    onShutdown: nothing,
   });
   await server.start();
   return handlers;

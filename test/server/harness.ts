@@ -16,6 +16,7 @@ import { MemoryCluster, type MemoryCommand } from '../doubles/memory-cluster.ts'
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
+import { bareOptions } from './bare-options.ts';
 
 type OnMap = MemoryCommand['onMap'];
 
@@ -208,6 +209,7 @@ export async function createWorld(options: WorldOptions = {}): Promise<World> {
   const shutdowns: ShutdownRequest[] = [];
   const files = new Map(options.files);
   const server = createServer({
+    ...bareOptions(),
     platform: {
       clock: time,
       timers: time,
@@ -221,7 +223,6 @@ export async function createWorld(options: WorldOptions = {}): Promise<World> {
     dataCommands: memoryCommands,
     watchVersions,
     log: recordingLog(log),
-    version: '0.1.0',
     onShutdown: (request) => shutdowns.push(request),
     ...options.options,
   });

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { isLoopback } from '../../src/server/addresses.ts';
-import { unknownProcess } from '../../src/server/observe/process-info.ts';
 import { createServer } from '../../src/server/server.ts';
+import { unknownProcess } from '../doubles/unknown-process.ts';
+import { bareOptions } from './bare-options.ts';
 import { connectForEver, createWorld, plain } from './harness.ts';
 
 describe('the listener', () => {
@@ -134,13 +135,12 @@ describe('the listener', () => {
 async function createWorldOn(world: Awaited<ReturnType<typeof createWorld>>): Promise<void> {
   const { platform, settings, cluster, log } = world.server.context;
   const server = createServer({
+    ...bareOptions(),
     platform,
     settings,
     cluster,
     log,
     dataCommands: [],
-    version: '0.1.0',
-    onShutdown: () => undefined,
   });
   await server.start();
 }
