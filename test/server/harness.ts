@@ -107,7 +107,7 @@ export const memoryCommands: readonly MemoryCommand[] = [
         flags: ['write', 'blocking'],
         args: [many(key()), text('timeout')],
         keys: { first: 1, last: -2, step: 1 },
-        waitMsOf: (argv) => timeoutMsOf(argv.at(-1), 1000),
+        waitMsOf: (argv) => 1000 * timeoutMsOf(argv.at(-1)),
         arity: -3,
       },
       () => null,

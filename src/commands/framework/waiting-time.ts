@@ -9,12 +9,12 @@ import { parseInt64 } from '../../values/integer.ts';
 
 const INVALID_FLOAT_TIMEOUT = new ErrorReply('ERR timeout is not a float or out of range');
 
-/** The time in ms; Infinity for 0, which waits indefinitely, and 0 for a malformed timeout. `unitMs`: 1 or 1000. */
-export function timeoutMsOf(argument: Buffer | undefined, unitMs: number): number {
+/** The time in ms; Infinity for 0, which waits indefinitely, and 0 for a malformed timeout. */
+export function timeoutMsOf(argument: Buffer | undefined): number {
   const text = argument?.toString('latin1') ?? '';
   if (!/^\d+(\.\d+)?$/.test(text)) return 0;
   const amount = Number(text);
-  return amount === 0 ? Number.POSITIVE_INFINITY : amount * unitMs;
+  return amount === 0 ? Number.POSITIVE_INFINITY : amount;
 }
 
 /** The largest timeout in ms that fits 64 bits. */

@@ -76,14 +76,19 @@ export function mayEndInEphemeral(
 }
 
 /**
- * The parts of a spec for a request of `plainCount` words, or of `count` if it has the option that begins with `word`.
+ * The parts of a spec for a request of three words, or of `count` if it has the option that begins with `word`.
  * Only EPHEMERAL may follow.
  */
-export function mayHaveOption(
-  { word, at, count }: { readonly word: string; readonly at: number; readonly count: number },
-  plainCount: number,
-): ReturnType<typeof mayEndInEphemeral> {
-  const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, word) ? count : plainCount);
+export function mayHaveOption({
+  word,
+  at,
+  count,
+}: {
+  readonly word: string;
+  readonly at: number;
+  readonly count: number;
+}): ReturnType<typeof mayEndInEphemeral> {
+  const countOf = (argv: readonly Buffer[]): number => (hasWord(argv, at, word) ? count : 3);
   const asksEphemeral = (argv: readonly Buffer[]): boolean => hasWord(argv, countOf(argv), 'EPHEMERAL');
   return {
     asksEphemeral,

@@ -28,7 +28,7 @@ export function defineBreak(family: Family, summary: string): DataCommand {
     // Scripts may not call it, because their calls would be missing from the audit log.
     flags: ['write', 'admin', 'noscript'],
     args: [key('resource'), optional(after('OWNER', text('owner'))), EPHEMERAL],
-    ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }, 3),
+    ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       const owner = args.maybeToken('OWNER') ? readOwner(args) : null;

@@ -89,7 +89,7 @@ export function defineToken(family: Family, summary: string): DataCommand {
     ...NEVER_LONG,
     flags: ['readonly', 'fast'],
     args: [key('resource'), optional(OWNER), EPHEMERAL],
-    ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }, 3),
+    ...mayHaveOption({ word: 'OWNER', at: 3, count: 5 }),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       if (args.maybeToken('OWNER')) return holderOf(view, name, readOwner(args))?.token ?? null;
@@ -107,7 +107,7 @@ export const fence = defineCommand({
   ...NEVER_LONG,
   flags: ['readonly', 'fast'],
   args: [key('resource'), oneOf('holder', integer('token'), OWNER), EPHEMERAL],
-  ...mayHaveOption({ word: 'OWNER', at: 2, count: 4 }, 3),
+  ...mayHaveOption({ word: 'OWNER', at: 2, count: 4 }),
   namespace: LOCK_NAMESPACE,
   isFence: true,
   run: (view, args): Reply => {

@@ -174,7 +174,7 @@ export function defineInfo(
     tellsTimeFrom: 0,
     limitedTo: family.hasKeys ? withValuesHidden(3) : null,
     args: [key('resource'), ...(family.hasKeys ? [optional(token('NOVALUES'))] : []), EPHEMERAL],
-    ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }, 3) : mayEndInEphemeral(3)),
+    ...(family.hasKeys ? mayHaveOption({ word: 'NOVALUES', at: 3, count: 4 }) : mayEndInEphemeral(3)),
     run: (view, args): Reply => {
       const name = { namespace: args.database, key: readResource(args) };
       const holders = holdersOf(view, name, family, !args.maybeToken('NOVALUES'));

@@ -21,7 +21,7 @@ const wait = sessionCommand({
   categories: ['connection'],
   groupCategory: null,
   args: [integer('numreplicas'), integer('timeout')],
-  waitMsOf: (argv) => timeoutMsOf(argv.at(-1), 1),
+  waitMsOf: (argv) => timeoutMsOf(argv.at(-1)),
   isAfterEarlier: true,
   takesLong: 'waiting',
   run: (session, argv) => {
@@ -46,7 +46,7 @@ const waitAof = sessionCommand({
   categories: ['connection'],
   groupCategory: null,
   args: [integer('numlocal'), integer('numreplicas'), integer('timeout')],
-  waitMsOf: (argv) => timeoutMsOf(argv.at(-1), 1),
+  waitMsOf: (argv) => timeoutMsOf(argv.at(-1)),
   isAfterEarlier: true,
   takesLong: 'waiting',
   run: async (session, argv): Promise<Reply> => {

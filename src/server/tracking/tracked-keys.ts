@@ -30,10 +30,6 @@ export class TrackedKeys {
     return this.#bytes;
   }
 
-  has(key: string): boolean {
-    return this.#readers.has(key);
-  }
-
   add(key: string, client: number): void {
     const readers = this.#readers.get(key);
     if (readers === client) return;

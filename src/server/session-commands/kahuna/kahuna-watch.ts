@@ -51,7 +51,7 @@ const watch = sessionCommand({
   keysOf: (argv) => (argv.length > 3 && isToken(argv[2] ?? NO_BYTES, 'KEY') ? [3] : []),
   waitMsOf: (argv) => {
     const at = argv.findIndex((_, i) => i > 3 && upperAt(argv, i) === 'BLOCK');
-    return at === -1 ? 0 : timeoutMsOf(argv[at + 1], 1);
+    return at === -1 ? 0 : timeoutMsOf(argv[at + 1]);
   },
   isAfterEarlier: true,
   readsPrefix: true,
