@@ -37,21 +37,10 @@ export function draftMessage(type: MessageType, from: NodeId, to: NodeId, term: 
   };
 }
 
-const NAMES: readonly (string | undefined)[] = nameTable();
-
-function nameTable(): (string | undefined)[] {
-  const names: (string | undefined)[] = [];
-  for (const [name, type] of Object.entries(MESSAGE_TYPES)) names[type] = name;
-  return names;
-}
-
-/** The name of a type as in MESSAGE_TYPES; undefined for an unknown number. */
-export function messageName(type: number): string | undefined {
-  return NAMES[type];
-}
+const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(MESSAGE_TYPES));
 
 export function isMessageType(type: number): type is MessageType {
-  return NAMES[type] !== undefined;
+  return KNOWN_TYPES.has(type);
 }
 
 /** True if only a leader sends this type, so that its sender is the leader of the message's term. */

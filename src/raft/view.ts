@@ -74,11 +74,6 @@ export class RaftView {
     return this.state.log.entryAt(index);
   }
 
-  /** Entries from `index` on, as many as fit into `bytesMax`, at least one if there is one; `index` ≥ firstIndex. */
-  entriesFrom(index: LogIndex, bytesMax: number): readonly Entry[] {
-    return this.state.log.slice(index, bytesMax);
-  }
-
   /** The membership in force, committed or not. */
   get confState(): ConfState {
     return this.state.membership.conf;

@@ -32,7 +32,9 @@ import { markOfWrite } from '../../src/commands/locks/key-tokens.ts';
 import { fail, futureTimestamp, historyGone } from '../../src/resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../src/resp/reply.ts';
 import { typeOf } from '../../src/values/codec.ts';
-import { fitted, LargeCollection, packAll, unpack, withoutEnded } from '../../src/values/collections/large.ts';
+import { hasFieldExpired } from '../../src/values/collections/field-ttl.ts';
+import { fitted, LargeCollection, packAll, unpack } from '../../src/values/collections/large.ts';
+import { PackedCollection } from '../../src/values/collections/packed.ts';
 import { residentBytes } from '../../src/values/memory.ts';
 import { STRING_INLINE_BYTES_MAX } from '../../src/values/string.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, VALUE_TYPES, type Value } from '../../src/values/value.ts';
@@ -484,4 +486,16 @@ class Copy {
 
 function emptyNamespaces(): Namespaces {
   return Array.from({ length: NAMESPACE_COUNT }, () => new Map<string, StoredKey>());
+}
+
+/** The value without elements that have expired; undefined if none is left. A large collection must be fully loaded. */
+function withoutEnded<T>(
+  value: T | PackedCollection | LargeCollection,
+  nowMs: number,
+): T | PackedCollection | LargeCollection | undefined {
+  if (!(value instanceof PackedCollection || value instanceof LargeCollection)) return value;
+  if (!hasFieldExpired(value.nextFieldExpiryMs, nowMs)) return value;
+  const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : packAll(value, nowMs);
+  if (left.count === 0) return undefined;
+  return value instanceof PackedCollection ? left : unpack(left, value.seed);
 }

@@ -1,6 +1,13 @@
 /** Messages, entries and memberships as the text that scenarios print. */
-import { isResponse, messageName } from '../../src/raft/messages.ts';
-import { type ConfState, type Entry, ENTRY_TYPES, type Message, type SnapshotMetadata } from '../../src/raft/types.ts';
+import { isResponse } from '../../src/raft/messages.ts';
+import {
+  type ConfState,
+  type Entry,
+  ENTRY_TYPES,
+  type Message,
+  MESSAGE_TYPES,
+  type SnapshotMetadata,
+} from '../../src/raft/types.ts';
 
 /**
  * One line for a message: `1->2 append term 3 log 7@2 commit 5 entries 8@3`. Fields that are 0 or absent are
@@ -33,4 +40,9 @@ export function formatConfState(conf: ConfState): string {
   if (conf.learners.length > 0) text += ` learners ${conf.learners.join(',')}`;
   if (conf.learnersNext.length > 0) text += ` next ${conf.learnersNext.join(',')}`;
   return text;
+}
+
+/** The name of a type as in MESSAGE_TYPES; undefined for an unknown number. */
+export function messageName(type: number): string | undefined {
+  return Object.entries(MESSAGE_TYPES).find(([, number]) => number === type)?.[0];
 }

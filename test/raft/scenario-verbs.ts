@@ -4,8 +4,7 @@
  * Arguments are words; `name=value` gives an option. Lists of nodes are written 1,2,3.
  */
 import assert from 'node:assert/strict';
-import { messageName } from '../../src/raft/messages.ts';
-import { formatConfState, formatMessage } from './format.ts';
+import { formatConfState, formatMessage, messageName } from './format.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';
@@ -269,7 +268,8 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     arguments: 'id',
     run: (group, words) => {
       const { core } = group.node(number(words, 0));
-      group.say(formatEntries(core.entriesFrom(core.firstIndex, Infinity)) || 'empty');
+      const indexes = Array.from({ length: core.lastIndex + 1 - core.firstIndex }, (_, i) => core.firstIndex + i);
+      group.say(formatEntries(indexes.flatMap((index) => core.entry(index) ?? [])) || 'empty');
     },
   },
   progress: {

@@ -15,7 +15,7 @@ import { ID_BYTES } from '../../base/subrecord-ids.ts';
 import { u32At, u32Text } from '../../base/u32-text.ts';
 import { ElementTable, ORDER_END } from './element-table.ts';
 import { type EndingElements, FieldExpiries } from './field-expiries.ts';
-import { fieldExpiryOf, hasFieldExpired, payloadBytes } from './field-ttl.ts';
+import { fieldExpiryOf, payloadBytes } from './field-ttl.ts';
 import { type NameRange, PartialTable, type IndexRange, type WantedRange } from './name-ranges.ts';
 import { PackedCollection, pack } from './packed.ts';
 import { SortedTable } from './sorted-table.ts';
@@ -481,18 +481,6 @@ export function fitted<T>(
 /** The whole collection in the form that is sent between nodes, without elements that have expired by `nowMs`. */
 export function packAll(collection: LargeCollection, nowMs = 0): PackedCollection {
   return pack(collection.type, collection.state, collection.entries(), nowMs);
-}
-
-/** The value without elements that have expired; undefined if none is left. A large collection must be fully loaded. */
-export function withoutEnded<T>(
-  value: T | PackedCollection | LargeCollection,
-  nowMs: number,
-): T | PackedCollection | LargeCollection | undefined {
-  if (!(value instanceof PackedCollection || value instanceof LargeCollection)) return value;
-  if (!hasFieldExpired(value.nextFieldExpiryMs, nowMs)) return value;
-  const left = value instanceof PackedCollection ? value.withoutEnded(nowMs) : packAll(value, nowMs);
-  if (left.count === 0) return undefined;
-  return value instanceof PackedCollection ? left : unpack(left, value.seed);
 }
 
 function sizeOf(name: string, payload: string | undefined): number {

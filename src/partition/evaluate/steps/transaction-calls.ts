@@ -21,7 +21,6 @@ import { encodeReply } from '../../../resp/encode.ts';
 import { stepMalformed } from '../../../resp/errors.ts';
 import { type Reply, ReplyError } from '../../../resp/reply.ts';
 import { LargeCollection, packAll } from '../../../values/collections/large.ts';
-import type { Value } from '../../../values/value.ts';
 import { blobSize } from '../../../values/blob.ts';
 import { CALL_ANSWER, CALL_REQUEST, type CallRequest, type SentCall } from '../../records/transaction-messages.ts';
 import { withPublications } from '../../records/publications.ts';
@@ -128,15 +127,10 @@ function written(view: EvaluationView, { resident, before, elements }: ChangedKe
   const { namespace, key, value, expiresAtMs } = resident;
   const lockMark = statedMark(view, resident.lockMark);
   if (value === undefined) return { namespace, key, object: null };
-  if (!(value instanceof LargeCollection) || value !== before)
-    return { namespace, key, object: { value: withAllElements(value), expiresAtMs, lockMark } };
+  if (!(value instanceof LargeCollection)) return { namespace, key, object: { value, expiresAtMs, lockMark } };
+  if (value !== before) return { namespace, key, object: { value: packAll(value), expiresAtMs, lockMark } };
   const changed = new Map([...elements].map((name) => [name, value.find(name) ?? undefined]));
   return { namespace, key, object: { value, expiresAtMs, lockMark }, elements: changed };
-}
-
-/** Omits elements that have expired by `nowMs`. */
-function withAllElements(value: Value, nowMs = 0): Value {
-  return value instanceof LargeCollection ? packAll(value, nowMs) : value;
 }
 
 function named<T extends KeyName>(view: EvaluationView, name: T): T {
