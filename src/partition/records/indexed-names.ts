@@ -141,15 +141,3 @@ function bytesOf(names: readonly string[]): number {
 function textOf({ key }: Pick<IndexEntry, 'key'>): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }
-
-/** The position of the first name that is not before a record key. */
-export function firstNameFrom(names: readonly string[], key: Uint8Array): number {
-  const bound = textOf({ key });
-  let [low, high] = [0, names.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((names[middle] ?? bound) < bound) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}

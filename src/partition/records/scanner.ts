@@ -43,9 +43,11 @@ import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
+import { countBelow } from '../../values/collections/name-ranges.ts';
+import { latin1 } from '../../values/string.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
-import { firstNameFrom, type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
+import { type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
 import { flushedAsOf, type PastSource } from './past/past-source.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
@@ -197,7 +199,8 @@ export class Scanner {
     const isTimed = Number.isFinite(request.count);
     // LevelDB may still have keys that are deleted, and they must not fill the only page.
     const countMax = fitsOnePage(request, options) ? Number.POSITIVE_INFINITY : request.count;
-    const [first, end] = [firstNameFrom(names, start), firstNameFrom(names, slotEnd(this.#slots.last))];
+    const first = countBelow(names, latin1(start));
+    const end = countBelow(names, latin1(slotEnd(this.#slots.last)));
     // A long page pauses before its first read, so that `scanAtOnce` wastes none.
     if (Math.min(end - first, countMax) >= READS_PER_STEP) yield;
     const keys: ScannedKey[] = [];

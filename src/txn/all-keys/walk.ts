@@ -14,9 +14,11 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import { SLOT_COUNT, type Slot } from '../../base/ids.ts';
+import { successorOf } from '../../base/key-range.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { ScanPage } from '../../commands/framework/view.ts';
 import { cursorAfterKey, FROM_SLOT_START, positionOfCursor, slotOfCursor } from '../../partition/records/scanner.ts';
+import { countBelow } from '../../values/collections/name-ranges.ts';
 import type { Namespace } from '../../values/value.ts';
 
 const STRETCH_GROWTH = 4;
@@ -162,11 +164,5 @@ function* merged(some: readonly string[], others: readonly string[], after: stri
 
 /** Index of the first of the sorted positions that is greater. */
 function firstAfter(positions: readonly string[], position: string): number {
-  let [low, high] = [0, positions.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((positions[middle] ?? '') <= position) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return countBelow(positions, successorOf(position));
 }

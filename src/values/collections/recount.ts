@@ -5,7 +5,7 @@
  * meanwhile to order keys that have not been reached yet are noted, and the notes override the snapshot. So it does not
  * matter which of those changes the snapshot contains.
  */
-import { NAMES_END } from './name-ranges.ts';
+import { countBelow, NAMES_END } from './name-ranges.ts';
 import { SortedTable } from './sorted-table.ts';
 
 export const BLOCK_MEMBERS = 128;
@@ -87,20 +87,8 @@ export class Recount {
     }
     const isLast = orderKey > this.#last;
     if (isLast && isPresent && (this.#counts.at(-1) as number) >= BLOCK_MEMBERS) this.#beginBlock();
-    (this.#counts[this.#indexOf(orderKey)] as number) += isPresent ? 1 : -1;
+    (this.#counts[countBelow(this.#ends, orderKey)] as number) += isPresent ? 1 : -1;
     if (isLast && isPresent) this.#last = orderKey;
-  }
-
-  /** The first block that ends at or after the order key. */
-  #indexOf(orderKey: string): number {
-    let low = 0;
-    let high = this.#ends.length - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#ends[middle] as string) < orderKey) low = middle + 1;
-      else high = middle;
-    }
-    return low;
   }
 
   /** The last order key and the number of members of each block. The last block has no upper bound. */

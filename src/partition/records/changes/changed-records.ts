@@ -20,6 +20,7 @@ import {
 import { MvccIterator, type VersionPages } from '../../../storage/data/mvcc-iterator.ts';
 import type { Selector } from '../../../storage/data/selectors.ts';
 import type { ChangeReader, RecordSource } from '../../../storage/data/types.ts';
+import { countBelow } from '../../../values/collections/name-ranges.ts';
 import { latin1 } from '../../../values/string.ts';
 import type { PastSource } from '../past/past-source.ts';
 import { hasSlot, type SlotSpan } from '../slot-spans.ts';
@@ -82,14 +83,7 @@ export class ChangedRecords {
 
   /** The number of keys before `bound`. */
   #positionOf(bound: Uint8Array): number {
-    const [keys, text] = [this.#keys ?? [], latin1(bound)];
-    let [low, high] = [0, keys.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((keys[middle] ?? '') < text) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return countBelow(this.#keys ?? [], latin1(bound));
   }
 }
 
