@@ -1057,7 +1057,7 @@ describe('leader state', () => {
     for (const key of ['stays dead', 'comes back']) await leader.ask('SET', key, 'old');
     const page = ['stays dead', 'comes back'].map((key): ScannedRecord => {
       const recordKey = encodeRecordKey(slotOfKey(key), 0, key);
-      const timestamp = leader.reader.storedTimestamp(recordKey) ?? assert.fail('it is stored');
+      const timestamp = leader.reader.readRecord(recordKey)?.timestamp ?? assert.fail('it is stored');
       return {
         recordKey,
         isKeyRecord: true,
@@ -1078,7 +1078,7 @@ describe('leader state', () => {
     leader.unloadAll();
     assert.equal(await leader.ask('GET', 'comes back'), '$3 new');
     assert.deepEqual(
-      page.map(({ recordKey }) => leader.reader.storedTimestamp(recordKey) !== undefined),
+      page.map(({ recordKey }) => leader.reader.readRecord(recordKey) !== undefined),
       [false, true],
     );
   });

@@ -110,7 +110,7 @@ export class SweptKeys implements SweepTarget {
         if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
           continue;
         // The page was read some time ago: since then the key may have been set, applied, and unloaded.
-        if (this.#host.reader.storedTimestamp(record.recordKey) !== record.timestamp) continue;
+        if (this.#host.reader.readRecord(record.recordKey)?.timestamp !== record.timestamp) continue;
         view.changes.dropDead(record.recordKey, record.timestamp);
         swept++;
       } else if (findsExpired && this.#loadIfExpired(record)) swept++;

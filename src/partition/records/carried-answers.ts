@@ -15,10 +15,6 @@ export const NODE_NAMESPACE = 255;
 
 export const CARRIED_ANSWERS = s.refusing('STATE_FORMAT', 'carried answers', s.versioned(1, RECORDED_ANSWERS));
 
-export interface CarriedAnswers {
-  readonly answers: readonly RecordedAnswer[];
-}
-
 /**
  * A run of carried answers that a split or a merge has first passed on at the same time. Kept in memory only, and known
  * by its identity.
@@ -43,7 +39,7 @@ export function carriedAnswersRecord(
   return { key, sealed: sealRecord(key, timestamp, s.encode(CARRIED_ANSWERS, answers)), timestamp, replaces: 0 };
 }
 
-export function readCarriedAnswers(data: DataStore, group: GroupId): CarriedAnswers | undefined {
+export function readCarriedAnswers(data: DataStore, group: GroupId): readonly RecordedAnswer[] {
   const record = data.get(carriedAnswersKey(group));
-  return record === undefined ? undefined : { answers: s.decode(CARRIED_ANSWERS, record.payload) };
+  return record === undefined ? [] : s.decode(CARRIED_ANSWERS, record.payload);
 }

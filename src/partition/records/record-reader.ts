@@ -16,7 +16,7 @@ import { isDamage, ReplicaDamaged } from '../damage.ts';
 import { SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import { readCarriedAnswers } from './carried-answers.ts';
 import type { RecordedAnswer } from './entry-format.ts';
-import { elementPayload, missingPage, pageKeyUnder, pagesIdOf, pageUnder } from './subrecords.ts';
+import { elementPayload, missingPage, pageKeysIn, pageKeyUnder, pagesIdOf, pageUnder } from './subrecords.ts';
 import type { KeyName } from './transaction-parts.ts';
 
 export interface LoadedKey {
@@ -62,7 +62,7 @@ export class RecordReader {
   readKey(namespace: Namespace, key: string, before?: BeforeRead): LoadedKey | undefined {
     const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
     before?.([recordKey]);
-    const record = this.#get(recordKey);
+    const record = this.readRecord(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
     const { expiresAtMs, lockMark } = decoded;
@@ -71,7 +71,7 @@ export class RecordReader {
     if (decoded.pageCount > SYNCHRONOUS_PAGES_MAX)
       return { timestamp, expiresAtMs, lockMark, value: null, unread: decoded.header?.unread?.() };
     const { firstPage, pageCount } = decoded;
-    before?.(pageKeys(recordKey, decoded, firstPage, pageCount));
+    before?.(pageKeysIn(recordKey, decoded, firstPage, pageCount));
     const pages = this.#readPages(recordKey, decoded, firstPage, pageCount);
     return { timestamp, expiresAtMs, lockMark, value: assembleValue(decoded, pages) };
   }
@@ -86,7 +86,7 @@ export class RecordReader {
     isOver = () => false,
   ): Promise<(LoadedKey & { readonly value: Value }) | undefined> {
     const recordKey = encodeRecordKey(this.#slotOf(key), namespace, key);
-    const record = this.#get(recordKey);
+    const record = this.readRecord(recordKey);
     if (record === undefined) return undefined;
     const decoded = decodeKeyRecord(record.payload);
     const { timestamp } = record;
@@ -98,9 +98,9 @@ export class RecordReader {
       if (assembly.pageCount > 0) await this.nextTick();
       const count = Math.min(PAGES_PER_STEP, decoded.pageCount - assembly.pageCount);
       const first = decoded.firstPage + assembly.pageCount;
-      const prefetching = this.prefetcher.fetch(pageKeys(recordKey, decoded, first, count));
+      const prefetching = this.prefetcher.fetch(pageKeysIn(recordKey, decoded, first, count));
       if (prefetching !== null) await prefetching;
-      if (isOver() || this.#get(recordKey)?.timestamp !== timestamp) return undefined;
+      if (isOver() || this.readRecord(recordKey)?.timestamp !== timestamp) return undefined;
       for (const page of this.#readPages(recordKey, decoded, first, count)) assembly.add(page);
     }
     return { timestamp, expiresAtMs, lockMark, value: assembly.value() };
@@ -127,24 +127,24 @@ export class RecordReader {
   readElement(slot: Slot, id: string, storedName: string, before?: BeforeRead): string | undefined {
     const recordKey = encodeElementKey(slot, id, storedName);
     before?.([recordKey]);
-    const record = this.#get(recordKey);
+    const record = this.readRecord(recordKey);
     return record === undefined ? undefined : elementPayload(record.payload);
-  }
-
-  /** Commit timestamp of the record that is stored under this key now; undefined if there is none. */
-  storedTimestamp(recordKey: Uint8Array): Timestamp | undefined {
-    return this.#get(recordKey)?.timestamp;
   }
 
   /** The newest version of a record. */
   readRecord(recordKey: Uint8Array): OpenedRecord | undefined {
-    return this.#get(recordKey);
+    try {
+      return this.#data.get(recordKey);
+    } catch (error) {
+      this.fail(error);
+      throw new ReplicaDamaged();
+    }
   }
 
   /** Answers that came with a snapshot and may still be requested. */
   carriedAnswers(group: GroupId): readonly RecordedAnswer[] {
     try {
-      return readCarriedAnswers(this.#data, group)?.answers ?? [];
+      return readCarriedAnswers(this.#data, group);
     } catch (error) {
       this.fail(error);
       throw new ReplicaDamaged();
@@ -173,22 +173,9 @@ export class RecordReader {
     { id, type }: { readonly id: string; readonly type: string },
     page: number,
   ): Uint8Array {
-    const record = this.#get(pageKeyUnder(recordKey, id, page));
+    const record = this.readRecord(pageKeyUnder(recordKey, id, page));
     if (record !== undefined) return pageUnder(record.payload, id);
     this.fail(missingPage(recordKey, page, type));
     throw new ReplicaDamaged();
   }
-
-  #get(key: Uint8Array): OpenedRecord | undefined {
-    try {
-      return this.#data.get(key);
-    } catch (error) {
-      this.fail(error);
-      throw new ReplicaDamaged();
-    }
-  }
-}
-
-function pageKeys(recordKey: Uint8Array, decoded: DecodedKey, first: number, count: number): readonly Uint8Array[] {
-  return Array.from({ length: count }, (_, i) => pageKeyUnder(recordKey, pagesIdOf(decoded), first + i));
 }

@@ -32,6 +32,10 @@ export function pageKeyOf(recordKey: Uint8Array, decoded: DecodedKey, page: numb
   return pageKeyUnder(recordKey, pagesIdOf(decoded), page);
 }
 
+export function pageKeysIn(recordKey: Uint8Array, decoded: DecodedKey, first: number, count: number): Uint8Array[] {
+  return Array.from({ length: count }, (_, i) => pageKeyOf(recordKey, decoded, first + i));
+}
+
 /** `id` is '' if the pages are stored under the key. */
 export function pageKeyUnder(recordKey: Uint8Array, id: string, page: number): Uint8Array {
   return id === '' ? encodePageKey(recordKey, page) : encodeElementKey(slotOfRecord(recordKey), id, u32Text(page));

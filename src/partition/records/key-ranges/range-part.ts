@@ -30,7 +30,7 @@ import { NAME_INDEX } from '../index-table.ts';
 import { flushedAsOf, mustHaveSubrecords, type PastSource } from '../past/past-source.ts';
 import type { RecordReader } from '../record-reader.ts';
 import { hasSlot } from '../slot-spans.ts';
-import { missingPage, pageIn, pageKeyOf } from '../subrecords.ts';
+import { missingPage, pageIn, pageKeysIn } from '../subrecords.ts';
 import { FirstNames } from './first-names.ts';
 import { bytesOfEntry, type PartRequest, type RangeEntry, type RangePart } from './range-codec.ts';
 
@@ -170,7 +170,7 @@ export class PartReader {
     if (value === undefined) {
       if (pageCount * PAGE_BYTES > this.#request.bytesMax) return null;
       mustHaveSubrecords(this.#source, decoded, this.#request.at);
-      const pageKeys = Array.from({ length: pageCount }, (_, i) => pageKeyOf(recordKey, decoded, firstPage + i));
+      const pageKeys = pageKeysIn(recordKey, decoded, firstPage, pageCount);
       await this.#source.reader.prefetcher.fetch(pageKeys);
       const assembly = new ValueAssembly(decoded);
       for (const [i, pageKey] of pageKeys.entries()) {
