@@ -32,7 +32,7 @@ import type { EvaluationContext, EvaluationHost } from './evaluation-context.ts'
 import { MovedCollections } from './moved-collections.ts';
 import type { OnceUsage } from './once-usage.ts';
 import type { PreparedChanges } from './prepared-changes.ts';
-import { deleteElementRecord, deleteRecord, moveMember, putElementRecord } from './record-writer.ts';
+import { deleteRecord, moveMember, writeElementRecord } from './record-writer.ts';
 import type { ResidentTable } from './cache/resident.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 import { countMove, openCounts } from './stored/stored-counts.ts';
@@ -334,8 +334,7 @@ export class KeyChanges {
       collection.storedName(name),
       before !== undefined,
     );
-    if (payload !== undefined) putElementRecord(this.#batch, target, payload);
-    else if (before !== undefined) deleteElementRecord(this.#batch, target);
+    writeElementRecord(this.#batch, target, payload);
     if (collection.storedOrder !== null && counts !== null) {
       const { slot, timestamp } = target;
       const member = { type: collection.type, name, before, after: payload };

@@ -9,14 +9,12 @@ import { getU32, putU32, putU64 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { SEAL_BYTES } from '../../storage/data/records.ts';
-import { CHANGE_OPS } from '../records/changes/entry-changes.ts';
+import { CHANGE_OPS, DELETE_HEADER_BYTES, PUT_HEADER_BYTES } from '../records/changes/entry-changes.ts';
 import { Batch } from './batch.ts';
 import type { MovedMember } from './record-writer.ts';
 
 /** Placeholder for the commit timestamp. The record that is replaced has the timestamp below it, or 0 = none. */
 export const UNDATED: Timestamp = 2;
-const PUT_BYTES = 25;
-const DELETE_BYTES = 21;
 const TIMESTAMP_BYTES = 8;
 const CHECKSUM_BYTES = 4;
 
@@ -38,11 +36,11 @@ export class PreparedChanges {
       putU64(buffer, headAt, timestamp);
       putU64(buffer, headAt + TIMESTAMP_BYTES, isReplaced ? timestamp - 1 : 0);
       if (!isPut) {
-        at += DELETE_BYTES + keyBytes;
+        at += DELETE_HEADER_BYTES + keyBytes;
         continue;
       }
       const sealedBytes = getU32(buffer, at + 5);
-      const sealAt = at + PUT_BYTES + keyBytes;
+      const sealAt = at + PUT_HEADER_BYTES + keyBytes;
       let difference = differences.get(sealedBytes);
       if (difference === undefined) {
         difference = differenceOf(timestamp, sealedBytes - SEAL_BYTES);

@@ -116,6 +116,12 @@ export function putElementRecord(batch: Batch, target: ElementTarget, held: stri
   putU32(buffer, sealAt, crc32Between(buffer, sealAt + 4, end, crc32Between(buffer, offset, sealAt)));
 }
 
+/** Writes the record of an element, or deletes it (undefined) if there is one. */
+export function writeElementRecord(batch: Batch, target: ElementTarget, payload: string | undefined): void {
+  if (payload !== undefined) putElementRecord(batch, target, payload);
+  else if (target.isReplaced) deleteElementRecord(batch, target);
+}
+
 /** An element of a collection with a stored order, whose payload changes; undefined: it is absent. */
 export interface MovedMember {
   readonly type: CollectionType;

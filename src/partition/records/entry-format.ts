@@ -165,11 +165,6 @@ export function decodeLongEntry(data: Uint8Array): Omit<DecodedEntry, 'records'>
   return { ...readEntry(data, null), pieces: () => piecesOf(data) };
 }
 
-/** The flushes and swaps of an entry, without its records. */
-export function decodePartitionWideChanges(data: Uint8Array): EntryHeader & Pick<DecodedEntry, 'flushes' | 'swaps'> {
-  return readEntry(data, null);
-}
-
 /** The changes of an entry one by one, in order. */
 export function* changesInOrder(data: Uint8Array): Generator<RecordChange | FlushChange | SwapChange, void, undefined> {
   const changes = new ChangeReader(data, readBounds(data).bounds);

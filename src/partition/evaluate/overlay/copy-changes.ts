@@ -8,10 +8,9 @@ import type { InSteps } from '../../../base/in-steps.ts';
 import type { KeyEventName } from '../../../commands/framework/key-events.ts';
 import { isKeyEvent } from '../../../commands/framework/publication.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
-import type { Batch } from '../batch.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import { PreparedChanges, UNDATED } from '../prepared-changes.ts';
-import { deleteElementRecord, type ElementTarget, moveMember, putElementRecord } from '../record-writer.ts';
+import { moveMember, writeElementRecord } from '../record-writer.ts';
 import type { CopiedKeys } from './copied-keys.ts';
 import type { Overlay } from './overlay.ts';
 import type { WriteSet } from './write-set.ts';
@@ -60,7 +59,7 @@ export class CopyChanges {
     for (const { name, before } of writes.elementChanges(copy)) {
       const after = copy.find(name) ?? undefined;
       const isReplaced = before !== undefined;
-      putChange(changes.batch, { ...target, storedName: copy.storedName(name), isReplaced }, after);
+      writeElementRecord(changes.batch, { ...target, storedName: copy.storedName(name), isReplaced }, after);
       if (order !== null) {
         const member = { type: copy.type, name, before, after };
         moveMember(changes.batch, { ...target, id: order.id }, member);
@@ -86,9 +85,4 @@ export class CopyChanges {
     }
     return true;
   }
-}
-
-function putChange(batch: Batch, target: ElementTarget, payload: string | undefined): void {
-  if (payload !== undefined) putElementRecord(batch, target, payload);
-  else if (target.isReplaced) deleteElementRecord(batch, target);
 }

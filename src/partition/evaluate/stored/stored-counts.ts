@@ -7,7 +7,7 @@ import { COUNTS_PREFIX, orderKeyIn } from '../../../values/collections/stored-or
 import { PendingCounts } from '../../../values/streams/pending-order.ts';
 import type { Batch } from '../batch.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
-import { deleteElementRecord, type MovedMember, putElementRecord } from '../record-writer.ts';
+import { type MovedMember, writeElementRecord } from '../record-writer.ts';
 import type { ResidentKey } from '../cache/resident-key.ts';
 import type { BeforeRead } from '../../records/record-reader.ts';
 
@@ -54,8 +54,7 @@ export function writeCounts(
   const slot = host.slotOf(key);
   for (const [name, payload] of counts.takeChanges()) {
     const target = { slot, id, storedName: COUNTS_PREFIX + name, timestamp, isReplaced: true };
-    if (payload === undefined) deleteElementRecord(batch, target);
-    else putElementRecord(batch, target, payload);
+    writeElementRecord(batch, target, payload);
   }
   return counts;
 }

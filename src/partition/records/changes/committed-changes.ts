@@ -11,13 +11,7 @@ import { isExpiryOnly, SEAL_BYTES } from '../../../storage/data/records.ts';
 import type { RecordChange } from '../../../storage/data/types.ts';
 import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { SwapChange } from '../databases.ts';
-import {
-  ALL_DATABASES,
-  changesInOrder,
-  decodeHeader,
-  decodePartitionWideChanges,
-  type FlushChange,
-} from '../entry-format.ts';
+import { ALL_DATABASES, changesInOrder, decodeHeader, type FlushChange, readEntry } from '../entry-format.ts';
 import type { PartitionState } from '../partition-state.ts';
 
 export interface NamedChange {
@@ -82,7 +76,7 @@ export class CommittedChanges {
   /** Skips an entry without reporting its changes. */
   pass(data: Uint8Array): void {
     if (data.length === 0) return;
-    const { lastTimestamp, flushes, swaps } = decodePartitionWideChanges(data);
+    const { lastTimestamp, flushes, swaps } = readEntry(data, null);
     this.#lastTimestamp = Math.max(this.#lastTimestamp, lastTimestamp);
     for (const flush of flushes) this.#flushed(flush);
     for (const swap of swaps) this.#swapped(swap);
