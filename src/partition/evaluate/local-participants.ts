@@ -129,6 +129,11 @@ export class LocalParticipants {
     if (this.locks.preparedCount > own) throw untilReleased(ALL_PARTICIPANTS, true);
   }
 
+  /** Participants that were prepared after the timestamp also commit after it: neither waits for the other. */
+  passPreparedUpTo(at: Timestamp): void {
+    if (this.locks.preparedFloor <= at) this.passAll();
+  }
+
   /**
    * A new participant must not overtake earlier requests that wait until none is prepared. Returns how to wait for
    * them, or null.

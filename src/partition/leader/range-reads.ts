@@ -129,7 +129,7 @@ export class RangeReads {
     if (pin !== null && this.#host.order?.isActive !== true) view.clock.mustNotLagBehind(at);
     if (view.clock.promise(at, pin === null)) view.reads.observeEvaluated();
     // A participant that is prepared from now on commits after the timestamp.
-    if (view.participants.locks.preparedFloor <= at) view.participants.passAll();
+    view.participants.passPreparedUpTo(at);
     return results.result<RangePart | null>('range', async (): Promise<RangePart | ErrorReply | null> => {
       await past.reached(Math.min(view.reads.settledIndex(at), view.reads.evaluatedIndex));
       return answerOf(pin === null ? this.#readHistory(request) : this.#readPinned(pin, request));

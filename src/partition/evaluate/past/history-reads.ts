@@ -20,8 +20,7 @@
  * A read as of T uses the database that had the number at T. Revisions and the history of a key are those of the
  * database that has the number now, because SWAPDB takes them along.
  */
-import type { LogIndex, Slot, Timestamp } from '../../../base/ids.ts';
-import type { Clock } from '../../../base/platform.ts';
+import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import type { PastKey, PastView, ScanPage, ScanRequest } from '../../../commands/framework/view.ts';
 import { fail, historyGone } from '../../../resp/errors.ts';
 import { CONCURRENT_READS_MAX } from '../../../storage/data/listed-iterator.ts';
@@ -35,7 +34,6 @@ import type { BackupSource } from '../../records/backup/page-writer.ts';
 import { readBackupPage } from '../../records/backup/walk.ts';
 import { ChangeLists } from '../../records/changes/changed-records.ts';
 import { namespaceAt } from '../../records/databases.ts';
-import type { PartitionState } from '../../records/partition-state.ts';
 import {
   CHANGES_BUDGET,
   type ChangesPage,
@@ -55,8 +53,8 @@ import {
 } from '../../records/past/past-keys.ts';
 import { answerOf, type PastSource } from '../../records/past/past-source.ts';
 import { nameOfScan, type Scanner } from '../../records/scanner.ts';
-import type { SlotSpan } from '../../records/slot-spans.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
+import type { EvaluationHost } from '../evaluation-context.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
 import type { ReadResults } from '../read-results.ts';
 import type { NewestKey } from '../stored/stored-keys.ts';
@@ -64,18 +62,9 @@ import type { NewestKey } from '../stored/stored-keys.ts';
 /** As the timestamp of a read: it needs everything that was evaluated so far. */
 const NOW = Number.MAX_SAFE_INTEGER;
 
-export interface HistoryHost {
-  readonly clock: Clock;
-  readonly commandTimeoutMs: number;
+export interface HistoryHost extends EvaluationHost {
   readonly data: DataStore;
-  readonly slots: SlotSpan;
-  slotOf(key: string): Slot;
   readonly scanner: Scanner;
-  readonly appliedIndex: LogIndex;
-  /** As of `appliedIndex`. */
-  readonly appliedState: PartitionState;
-  /** A request waits until LevelDB holds the entries up to `index`, so they are applied without a pause. */
-  prioritizeUpTo(index: LogIndex): void;
 }
 
 interface Waiter {
@@ -167,7 +156,7 @@ export class HistoryReads implements PastView {
   scanAt(named: ScanRequest, at: Timestamp, isNamed = true): ScanPage {
     this.#view.reads.promise(at, isNamed);
     const scan = { ...named, namespace: this.#namespaceAt(named.namespace, at) };
-    this.#passPreparedUpTo(at);
+    this.#view.participants.passPreparedUpTo(at);
     return this.#answer(`${at} ${nameOfScan(scan)}`, at, (source) => this.#host.scanner.scanAt(source, scan, at));
   }
 
@@ -187,7 +176,7 @@ export class HistoryReads implements PastView {
   #backupPage(at: Timestamp, read: (source: BackupSource) => Promise<BackupPage>, concurrency: number): BackupPage {
     const view = this.#view;
     view.reads.promise(at);
-    this.#passPreparedUpTo(at);
+    this.#view.participants.passPreparedUpTo(at);
     const wallAheadMs = view.wallAheadOf();
     return this.#answer('backup', at, (source) => read({ ...source, wallAheadMs }), concurrency);
   }
@@ -230,12 +219,6 @@ export class HistoryReads implements PastView {
   }
 
   // -------------------------------------------------------------------------------------------------------------
-
-  /** Participants that were prepared after the timestamp also commit after it: neither waits for the other. */
-  #passPreparedUpTo(at: Timestamp): void {
-    const { participants } = this.#view;
-    if (participants.locks.preparedFloor <= at) participants.passAll();
-  }
 
   /** The namespace that had, at that time, the database number that `namespace` has now. */
   #namespaceAt(namespace: Namespace, at: Timestamp): Namespace {

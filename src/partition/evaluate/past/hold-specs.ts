@@ -14,7 +14,6 @@ import { fail, stepMalformed } from '../../../resp/errors.ts';
 import type { Reply } from '../../../resp/reply.ts';
 import { parseInt64 } from '../../../values/integer.ts';
 import { EvaluationView } from '../evaluation-view.ts';
-import { HistoryReads } from './history-reads.ts';
 
 /**
  * The list of holds as of `revision`. `floor` is the oldest timestamp that is held and can be kept, 0 if there is no
@@ -89,7 +88,7 @@ export function hold(
  * not keep it yet although an earlier entry requires it; every replica will have applied that entry before this one.
  */
 function begins(view: EvaluationView, retentionMs: number): boolean {
-  return view.changes.holds.floor === 0 && (retentionMs === 0 || !historyOf(view).isKept);
+  return view.changes.holds.floor === 0 && (retentionMs === 0 || !pastOf(view).isKept);
 }
 
 /**
@@ -105,18 +104,13 @@ function keptFrom(
   const collected =
     retentionMs === 0 ? view.changes.holds.passed : timestampFromMs(Math.max(0, view.nowMs - retentionMs));
   const { floor: held } = view.changes.holds;
-  const kept = Math.max(historyOf(view).floor, collected);
+  const kept = Math.max(pastOf(view).floor, collected);
   return Math.max(floor, held === 0 ? kept : Math.min(kept, held));
 }
 
 export function evaluationOf(view: View): EvaluationView {
   assert(view instanceof EvaluationView, 'holds are evaluated at the leader of a partition');
   return view;
-}
-
-function historyOf(view: EvaluationView): HistoryReads {
-  assert(view.past instanceof HistoryReads, 'a leader reads the past from its own data');
-  return view.past;
 }
 
 function numberOf(args: Args): number {
