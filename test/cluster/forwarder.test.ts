@@ -61,13 +61,14 @@ class Bench {
       core: { isTransferring: false as boolean },
       requests: {
         submit: (job: Parameters<Replica['requests']['submit']>[0]) => {
-          leader.leaderState.submit(job);
+          leader.leaderState.requests.submit(job);
         },
         cancel: (job: Parameters<Replica['requests']['cancel']>[0]) => {
           this.cancelled.push(job.counter);
           leader.leaderState.cancel(job);
         },
-        unblock: (...asked: Parameters<Replica['requests']['unblock']>) => leader.leaderState.unblock(...asked),
+        unblock: (...asked: Parameters<Replica['requests']['unblock']>) =>
+          leader.leaderState.requests.unblock(...asked),
       },
     };
     this.replica = replica;

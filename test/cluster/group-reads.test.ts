@@ -112,9 +112,9 @@ class Bench {
         isServing: true,
         term: TERM,
         submit: (job) => {
-          leader.leaderState.submit(job);
+          leader.leaderState.requests.submit(job);
         },
-        answerAtOnce: (call, supporter) => leader.leaderState.answerAtOnce(call, supporter),
+        answerAtOnce: (call, supporter) => leader.leaderState.requests.answerAtOnce(call, supporter),
         isQuorumWith: (node) => leader.isQuorumWith(node),
         cancel: (job) => {
           this.cancelled.push(group);

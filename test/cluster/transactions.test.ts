@@ -80,7 +80,7 @@ class World {
             const held = this.held.get(group);
             const answer = this.answer(job);
             if (held !== undefined) held.push(job);
-            else if (answer === undefined) this.leader(group).leaderState.submit(job);
+            else if (answer === undefined) this.leader(group).leaderState.requests.submit(job);
             else job.owner.complete(job, answer, 0);
           },
           cancel: (job: Job) => this.leader(group).leaderState.cancel(job),
@@ -174,7 +174,7 @@ class World {
   async letGo(group: GroupId): Promise<void> {
     const jobs = this.held.get(group) ?? [];
     this.held.delete(group);
-    for (const job of jobs) this.leader(group).leaderState.submit(job);
+    for (const job of jobs) this.leader(group).leaderState.requests.submit(job);
     await this.settle();
   }
 

@@ -18,7 +18,7 @@ const SUPPORTER = 2;
 
 function atOnce(leader: TestLeader, key: string, supporter = SUPPORTER): Reply | undefined {
   const argv = [Buffer.from('%'), encode(KEY_NAMES, [{ namespace: 0, key }])];
-  return leader.leaderState.answerAtOnce({ command: readSpec, argv, database: 0 }, supporter);
+  return leader.leaderState.requests.answerAtOnce({ command: readSpec, argv, database: 0 }, supporter);
 }
 
 async function holding(value: string, ...options: readonly string[]): Promise<World> {
@@ -86,7 +86,7 @@ describe('a read is answered at once', () => {
 
 describe("a client's quick read is answered at once", () => {
   const get = ({ leaderState }: TestLeader, isNoTouch = false): Reply | undefined =>
-    leaderState.readAtOnce({
+    leaderState.requests.readAtOnce({
       command: specOf(['GET']),
       argv: [Buffer.from('GET'), Buffer.from('k')],
       database: 0,
@@ -116,7 +116,8 @@ describe("a client's quick read is answered at once", () => {
     const command = specOf(words);
     assert.ok(command.isQuickRead);
     const argv = words.map((word) => Buffer.from(word));
-    const rank = () => leader.leaderState.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });
+    const rank = () =>
+      leader.leaderState.requests.readAtOnce({ command, argv, database: 0, protocol: 2, isNoTouch: false });
     assert.equal(rank(), undefined);
     assert.equal(await leader.ask(...words), ':1500');
     assert.equal(rank(), 1_500);

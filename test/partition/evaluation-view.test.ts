@@ -71,8 +71,7 @@ class Bench implements EvaluationContext {
   readonly scans = { page: () => assert.fail('nothing is scanned'), randomKey: nothing };
   readonly expiries = {
     schedule: nothing,
-    averageTtlMs: () => 7,
-    hashCount: () => 0,
+    heap: { averageTtlMs: () => 7, hashCount: () => 0 },
     expiredFields: () => null,
     mustHaveCaughtUp: nothing,
   };

@@ -360,9 +360,9 @@ describe('leader state', () => {
       const a = leader.submit('a', wait('a'), { sessionOrder: 5 });
       leader.submit('behind', ['SET', 'k', 'v'], { sessionOrder: 5 });
       await leader.settle();
-      assert.equal(leader.leaderState.unblock(a, 'timeout'), true);
+      assert.equal(leader.leaderState.requests.unblock(a, 'timeout'), true);
       await leader.settle();
-      assert.equal(leader.leaderState.unblock(a, 'timeout'), false, 'it waits no more');
+      assert.equal(leader.leaderState.requests.unblock(a, 'timeout'), false, 'it waits no more');
       leader.submit('release', release('holder'));
       await leader.settle();
       assert.deepEqual(leader.answers, ['holder: :1', 'a: $-1', 'behind: +OK', 'release: :1']);
@@ -374,7 +374,7 @@ describe('leader state', () => {
       const a = leader.submit('a', wait('a'), { sessionOrder: 5 });
       leader.submit('behind', ['SET', 'k', 'v'], { sessionOrder: 5 });
       await leader.settle();
-      assert.equal(leader.leaderState.unblock(a, 'error'), true);
+      assert.equal(leader.leaderState.requests.unblock(a, 'error'), true);
       leader.submit('release', release('holder'));
       await leader.settle();
       assert.deepEqual(leader.answers, [
@@ -909,7 +909,7 @@ describe('leader state', () => {
       await leader.ask('SET', 'k', 'v', 'PX', '1000');
       await leader.ask('FLUSHALL');
       await leader.ask('SET', 'j', 'v', 'PX', '3000');
-      assert.equal(leader.leaderState.expiries.averageTtlMs(0, leader.time.now()), 3_000);
+      assert.equal(leader.leaderState.expiries.heap.averageTtlMs(0, leader.time.now()), 3_000);
     });
 
     it('deletes expired keys without any access', async () => {
@@ -1014,7 +1014,7 @@ describe('leader state', () => {
       leader.isLeaseValid = false;
       left = leader.leaderState.end();
     };
-    leader.leaderState.unblock(waiter, 'timeout');
+    leader.leaderState.requests.unblock(waiter, 'timeout');
     assert.deepEqual([leader.answers, left], [['waits: $-1'], [behind]]);
   });
 

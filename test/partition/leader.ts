@@ -359,7 +359,7 @@ export class TestLeader implements LeaderHost {
     job.waitedMs = fields.waitedMs ?? 0;
     job.supporter = fields.supporter ?? 0;
     this.#names.set(job, name);
-    this.leaderState.submit(job);
+    this.leaderState.requests.submit(job);
     return job;
   }
 

@@ -223,7 +223,7 @@ describe('a long write of a collection', () => {
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'a', 'c', members[pick(500)] ?? '']);
           if (pick(4) === 0) leader.submit('move', ['SMOVE', 'c', 'a', members[pick(500)] ?? '']);
           if (pick(90) === 0) leader.unloadAll();
-          if (pick(90) === 0) for (const job of leader.begin()) leader.leaderState.submit(job);
+          if (pick(90) === 0) for (const job of leader.begin()) leader.leaderState.requests.submit(job);
           await turn(leader);
         }
         assert.equal(leader.replies.get('store'), 500, `seed ${seed}, round ${round}`);

@@ -46,7 +46,7 @@ describe('an evaluation that spans ticks', () => {
     assert.deepEqual(leader.answers, []);
     assert.equal(leader.entries.length, 0, 'a part of it is in the log');
     assert.equal(
-      leader.leaderState.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.requests.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader);
@@ -61,7 +61,7 @@ describe('an evaluation that spans ticks', () => {
     leader.leaderState.nextSlice();
     assert.equal(leader.leaderState.isOpen, true);
     assert.equal(
-      leader.leaderState.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
+      leader.leaderState.requests.answerAtOnce({ command: specOf(['GET']), argv: bytes('GET', 'a'), database: 0 }, 2),
       undefined,
     );
     await turn(leader, 300);
@@ -201,7 +201,7 @@ describe('an evaluation that spans ticks', () => {
       ['INCR', 'n'],
       ['INCR', 'n'],
     ]);
-    assert.equal(leader.leaderState.unblock(late, 'timeout'), true);
+    assert.equal(leader.leaderState.requests.unblock(late, 'timeout'), true);
     assert.equal(leader.answers.length, 0, 'evaluated while another evaluation had the view');
     await turn(leader);
     assert.deepEqual(

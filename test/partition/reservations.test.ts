@@ -136,7 +136,7 @@ describe('the reservation of a client that waits in several partitions', () => {
       job.waitedMs += 100;
       job.firstRunMs = 0;
       job.waits = 0;
-      world.leader.leaderState.submit(job);
+      world.leader.leaderState.requests.submit(job);
     }
     await world.ask('RPUSH', 'k', 'x');
     assert.deepEqual([await old(), await young(), await plain()], [0, WAITING, WAITING]);

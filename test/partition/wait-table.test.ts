@@ -28,6 +28,7 @@ class World {
       wakeAt: (atMs: number): void => {
         this.wakeAtMs = Math.min(this.wakeAtMs, atMs);
       },
+      wakeAtTime: (timeMs: number): void => time.wakeAt(this.nowMs + Math.max(0, timeMs - this.time.now())),
     };
     this.scheduler = new Scheduler({ clock: this.clock, wake: () => undefined, noteProgress: () => undefined }, time, {
       isEmpty: true,

@@ -89,7 +89,7 @@ class EntryNode {
         latest = job;
         const submit = (): void => {
           if (!this.#forwarded.take(job, { group, term: leader.term, isServing: true }, submit))
-            leader.leaderState.submit(job);
+            leader.leaderState.requests.submit(job);
         };
         submit();
       };

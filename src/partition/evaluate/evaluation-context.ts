@@ -139,10 +139,12 @@ export interface EvaluationContext {
     expiredFields(hash: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null;
     /** Throws Suspend while a new leader deletes the keys that have expired before it began. */
     mustHaveCaughtUp(): void;
-    /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
-    averageTtlMs(database: Namespace, nowMs: number): number;
-    /** The number of a database's hashes in memory that have a field with an expiry. */
-    hashCount(database: Namespace): number;
+    readonly heap: {
+      /** Average time to live of a database's keys, in ms, from a sample of those in memory. */
+      averageTtlMs(database: Namespace, nowMs: number): number;
+      /** The number of a database's hashes in memory that have a field with an expiry. */
+      hashCount(database: Namespace): number;
+    };
   };
   readonly staged: {
     /** True if the elements of this collection were staged, and no key owns it yet. */

@@ -45,12 +45,12 @@ export class PartitionKeyspace implements Keyspace, Databases {
   expiring(database: Namespace): ExpiringKeys {
     this.#reads.observeAll();
     const count = this.#namespaces.expiringCount(database);
-    const { expiries } = this.#context;
-    const averageTtlMs = count === 0 ? 0 : expiries.averageTtlMs(database, this.#nowMs());
+    const { heap } = this.#context.expiries;
+    const averageTtlMs = count === 0 ? 0 : heap.averageTtlMs(database, this.#nowMs());
     return {
       count,
       averageTtlMs,
-      hashes: this.#namespaces.keyCount(database) === 0 ? 0 : expiries.hashCount(database),
+      hashes: this.#namespaces.keyCount(database) === 0 ? 0 : heap.hashCount(database),
     };
   }
 

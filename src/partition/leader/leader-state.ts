@@ -8,16 +8,15 @@
  *
  * Start with request-runner.ts, which takes a request from its arrival to its answer.
  */
-import type { LogIndex, NodeId, Slot, Timestamp } from '../../base/ids.ts';
+import type { LogIndex, Slot, Timestamp } from '../../base/ids.ts';
 import { encode } from '../../base/schema.ts';
-import type { Reply } from '../../resp/reply.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import { Batch } from '../evaluate/batch.ts';
 import type { EvaluationContext } from '../evaluate/evaluation-context.ts';
 import { EvaluationView } from '../evaluate/evaluation-view.ts';
 import { HistoryReads } from '../evaluate/past/history-reads.ts';
 import { ReadResults } from '../evaluate/read-results.ts';
-import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { Job } from '../evaluate/job.ts';
 import { LeavingKeys } from '../evaluate/leaving-keys.ts';
 import { PACKED_PER_TICK } from '../limits.ts';
 import { SPLIT, type Split } from '../records/entry-format.ts';
@@ -58,6 +57,7 @@ export class LeaderState implements EvaluationContext {
   readonly decisions = new Map<string, OpenDecision>();
   readonly time: LeaderTime;
   readonly view: EvaluationView;
+  readonly requests: RequestRunner;
   readonly answers: PendingAnswers;
   readonly waitTable: WaitTable;
   readonly waits: KeyWaits;
@@ -81,7 +81,6 @@ export class LeaderState implements EvaluationContext {
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
   readonly #diskReads: DiskReads;
-  readonly #requests: RequestRunner;
 
   constructor(host: EvictingHost, state: PartitionState, open: StoredTransactions) {
     const { batch, locks } = this;
@@ -117,7 +116,7 @@ export class LeaderState implements EvaluationContext {
     const records = new ExpiredRecords(host, { view, staged });
     const expiries = new Expiries(host, evaluator, { time, records });
     const parts = { evaluator, waitTable, scheduler, diskReads, staged, time, answers };
-    this.#requests = new RequestRunner(host, {
+    this.requests = new RequestRunner(host, {
       ...parts,
       waits,
       expiries,
@@ -189,31 +188,15 @@ export class LeaderState implements EvaluationContext {
   // -------------------------------------------------------------------------------------------------------------
   // Requests (request-runner.ts)
 
-  submit(job: Job): void {
-    this.#requests.submit(job);
-  }
-
-  answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
-    return this.#requests.answerAtOnce(call, supporter);
-  }
-
-  readAtOnce(call: DirectCall): Reply | undefined {
-    return this.#requests.readAtOnce(call);
-  }
-
-  unblock(job: Job, how: Unblocking): boolean {
-    return this.#requests.unblock(job, how);
-  }
-
   interrupt(): void {
-    this.#requests.interrupt();
+    this.requests.interrupt();
   }
 
   /** The job's client is gone: releases its resources and lets the requests behind it continue. */
   cancel(job: Job): void {
     job.isCancelled = true;
     this.waitTable.cancel(job);
-    this.#requests.runReady();
+    this.requests.runReady();
   }
 
   /** Resumes the work that was held back during a transfer of leadership, after that transfer has failed. */
@@ -222,7 +205,7 @@ export class LeaderState implements EvaluationContext {
     if (this.locks.participantCount + this.decisions.size > 0) this.host.transactionOpened();
     this.host.wakeAt(this.host.clock.monotonicMs());
     this.host.wake();
-    this.#requests.runReady();
+    this.requests.runReady();
   }
 
   /** Begins the next slice, with a new time. Called at the end of each tick for which `wake` was called. */
@@ -230,9 +213,9 @@ export class LeaderState implements EvaluationContext {
     this.time.pass();
     if (this.host.budget.isExceeded) this.time.wakeAt(0);
     this.#onceCount.check();
-    this.#requests.nextSlice();
+    this.requests.nextSlice();
     if (!this.isOpen) this.#scheduler.runTasks();
-    this.#requests.runReady();
+    this.requests.runReady();
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -271,7 +254,7 @@ export class LeaderState implements EvaluationContext {
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
     if (budget.isExceeded)
       keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
-    this.expiries.compact(this.residentKeys);
+    this.expiries.heap.compact(this.residentKeys);
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -325,12 +308,12 @@ export class LeaderState implements EvaluationContext {
     time.beginDue();
     this.waitTable.runDue();
     this.waits.runDue();
-    this.#requests.runReady();
+    this.requests.runReady();
     if (this.#evaluator.isOver) return Number.POSITIVE_INFINITY;
     // The end of an open evaluation asks for the next run.
     if (!this.isOpen) this.expiries.runDue();
     this.#endLeases();
-    this.#requests.runReady();
+    this.requests.runReady();
     this.#tidy(host.appliedIndex);
     const nowMs = host.clock.monotonicMs();
     if (host.budget.isExceeded) time.wakeAt(nowMs);
@@ -352,7 +335,7 @@ export class LeaderState implements EvaluationContext {
    */
   dropParticipants(isLost: (participant: Participant) => boolean): boolean {
     this.view.participants.drop(isLost);
-    this.#requests.runReady();
+    this.requests.runReady();
     return this.locks.participantCount > this.locks.preparedCount;
   }
 
@@ -378,7 +361,7 @@ export class LeaderState implements EvaluationContext {
     this.scans.clear();
     this.past.clear();
     this.ranges.clear();
-    this.expiries.clear();
+    this.expiries.heap.clear();
     this.view.residents.close();
     return jobs.filter((job) => !job.isCancelled);
   }

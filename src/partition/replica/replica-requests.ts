@@ -27,21 +27,21 @@ export class ReplicaRequests {
     this.sample.note(job.call ?? job.transaction?.calls[0]);
     const leaderState = this.#leadership.activeLeaderState();
     if (leaderState === null) job.owner.retry(job);
-    else leaderState.submit(job);
+    else leaderState.requests.submit(job);
   }
 
-  /** See LeaderState.answerAtOnce. */
+  /** See RequestRunner.answerAtOnce. */
   answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
     this.#quiescence.used();
-    const reply = this.#leadership.activeLeaderState()?.answerAtOnce(call, supporter);
+    const reply = this.#leadership.activeLeaderState()?.requests.answerAtOnce(call, supporter);
     if (reply !== undefined) this.sample.note(call);
     return reply;
   }
 
-  /** See LeaderState.readAtOnce. */
+  /** See RequestRunner.readAtOnce. */
   readAtOnce(call: DirectCall): Reply | undefined {
     this.#quiescence.used();
-    const reply = this.#leadership.activeLeaderState()?.readAtOnce(call);
+    const reply = this.#leadership.activeLeaderState()?.requests.readAtOnce(call);
     if (reply !== undefined) this.sample.note(call);
     return reply;
   }
@@ -53,6 +53,6 @@ export class ReplicaRequests {
 
   /** Ends the wait of a job for a key; false if it does not wait for one here. */
   unblock(job: Job, how: Unblocking): boolean {
-    return this.#leadership.activeLeaderState()?.unblock(job, how) ?? false;
+    return this.#leadership.activeLeaderState()?.requests.unblock(job, how) ?? false;
   }
 }

@@ -11,6 +11,7 @@ import { Lease } from '../../../src/partition/leader/lease.ts';
 import { ReadRounds } from '../../../src/partition/leader/read-rounds.ts';
 import { LeaderTime } from '../../../src/partition/leader/leader-time.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
+import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
 import { PartitionTime } from '../../../src/partition/partition-time.ts';
 import { IndexedNames } from '../../../src/partition/records/indexed-names.ts';
 import { RequestLedger } from '../../../src/partition/records/request-ledger.ts';
@@ -74,6 +75,27 @@ function keepsResidents(): Undo {
           const { value, expiresAtMs, version } = old;
           Object.assign(this.residents.add(old.namespace, old.key), { value, expiresAtMs, version });
         }
+      };
+    }),
+  );
+}
+
+function readsTheMiddle(): Undo {
+  const states = new WeakMap<RequestRunner, LeaderState>();
+  return all(
+    method(LeaderState.prototype, 'nextSlice', (nextSlice) => {
+      return function (this: LeaderState) {
+        states.set(this.requests, this);
+        nextSlice.call(this);
+      };
+    }),
+    method(RequestRunner.prototype, 'submit', (submit) => {
+      return function (this: RequestRunner, job) {
+        const state = states.get(this);
+        const key = job.call?.command.name === 'GET' ? job.call.argv[1]?.toString('latin1') : undefined;
+        const value = state?.isOpen === true && key !== undefined ? state.view.residents.get(0, key)?.value : undefined;
+        if (typeof value === 'string') job.owner.complete(job, value, 0);
+        else submit.call(this, job);
       };
     }),
   );
@@ -349,16 +371,7 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a request sees what an evaluation that spans turns has changed so far',
-    plant: () =>
-      method(LeaderState.prototype, 'submit', (submit) => {
-        return function (this: LeaderState, job) {
-          const key = job.call?.command.name === 'GET' ? job.call.argv[1] : undefined;
-          const value =
-            this.isOpen && key !== undefined ? this.view.residents.get(0, key.toString('latin1'))?.value : undefined;
-          if (typeof value === 'string') job.owner.complete(job, value, 0);
-          else submit.call(this, job);
-        };
-      }),
+    plant: readsTheMiddle,
     options: aimed({ workloads: ['long'], faults: ['transfer'], clientCount: 4, thinkMs: 5, partitions: 1 }),
     caughtBy: 'long',
   },

@@ -12,7 +12,6 @@
 import type { LogIndex, Slot } from '../../../base/ids.ts';
 import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../../storage/data/keys.ts';
 import { isCollection } from '../../../values/codec.ts';
-import type { Namespace } from '../../../values/value.ts';
 import { Suspend } from '../../evaluate/evaluation-interrupts.ts';
 import type { ExpiredKey } from '../../evaluate/live-keys.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
@@ -47,11 +46,11 @@ interface CatchUp {
 }
 
 export class Expiries {
+  readonly heap: ExpiryHeap;
   readonly #host: LeaderHost;
   readonly #evaluator: Evaluator;
   readonly #time: LeaderTime;
   readonly #records: ExpiredRecords;
-  readonly #heap: ExpiryHeap;
   readonly #stored: StoredExpiries;
   #catchUp: CatchUp | null = null;
 
@@ -64,7 +63,7 @@ export class Expiries {
     this.#evaluator = evaluator;
     this.#time = time;
     this.#records = records;
-    this.#heap = new ExpiryHeap(evaluator.view.residents);
+    this.heap = new ExpiryHeap(evaluator.view.residents);
     this.#stored = new StoredExpiries(host);
   }
 
@@ -90,14 +89,14 @@ export class Expiries {
 
   /** The key was given an expiry earlier than its scheduled one. */
   schedule(resident: ResidentKey): void {
-    const { nextMs } = this.#heap;
-    this.#heap.add(resident);
-    if (this.#heap.nextMs < nextMs) this.#time.wakeAtTime(this.#heap.nextMs);
+    const { nextMs } = this.heap;
+    this.heap.add(resident);
+    if (this.heap.nextMs < nextMs) this.#time.wakeAtTime(this.heap.nextMs);
   }
 
   /** A transaction has released keys: expired ones among them can be deleted. */
   takeUpHeld(): void {
-    if (this.#heap.takeUpHeld()) this.#time.wakeAtTime(this.#heap.nextMs);
+    if (this.heap.takeUpHeld()) this.#time.wakeAtTime(this.heap.nextMs);
   }
 
   /**
@@ -141,13 +140,13 @@ export class Expiries {
     const nowMs = this.#host.time.now();
     if (this.#host.isExpiryPaused === true) {
       this.#endCatchUp();
-      this.#time.wakeAtTime(Math.max(Math.min(this.#heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
+      this.#time.wakeAtTime(Math.max(Math.min(this.heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
       return;
     }
     if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
-    if (this.#heap.nextMs <= nowMs) this.#deleteDue();
+    if (this.heap.nextMs <= nowMs) this.#deleteDue();
     if (this.#catchUp !== null) this.#maybeEndCatchUp(this.#catchUp, nowMs);
-    this.#time.wakeAtTime(this.#heap.nextMs);
+    this.#time.wakeAtTime(this.heap.nextMs);
     if (this.#stored.nextMs > nowMs || this.isIndexed) this.#time.wakeAtTime(this.#stored.nextMs);
     else this.#time.wakeAtTime(nowMs + UNINDEXED_PAUSE_MS);
   }
@@ -157,7 +156,7 @@ export class Expiries {
     const { locks } = this.#evaluator.view.participants;
     if (!this.#host.pressure.takesUpkeep || locks.exclusiveHolder !== null) return;
     const records = this.#records;
-    const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.#heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
+    const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
     const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
     let checked = 0;
     this.#stored.take(
@@ -172,15 +171,13 @@ export class Expiries {
     const { locks } = view.participants;
     this.#evaluator.beginInBackground();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
-      const resident = this.#heap.takeDue(view.nowMs);
+      const resident = this.heap.takeDue(view.nowMs);
       if (resident === undefined) break;
       const before = elementCount(resident);
-      if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.#heap.hold(resident);
+      if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
-      else if (!this.#host.pressure.takesUpkeep && before > 0)
-        this.#heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
-      else if (view.isOverdue(resident.namespace, resident.key))
-        this.#heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
+      else if (!this.#host.pressure.takesUpkeep && before > 0) this.heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
+      else if (view.isOverdue(resident.namespace, resident.key)) this.heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
       else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
     }
@@ -219,14 +216,14 @@ export class Expiries {
   mustHaveCaughtUp(): void {
     if (this.#catchUp === null) return;
     const { sinceMs, waiters } = this.#catchUp;
-    if (this.#stored.allDue(sinceMs)?.length === 0 && this.#heap.nextMs > sinceMs) return;
+    if (this.#stored.allDue(sinceMs)?.length === 0 && this.heap.nextMs > sinceMs) return;
     if (!this.isIndexed) return;
     const read = (): Promise<void> => new Promise((resolve) => waiters.push(resolve));
     throw new Suspend({ kind: 'read', read });
   }
 
   #maybeEndCatchUp({ sinceMs }: CatchUp, nowMs: number): void {
-    const isBehind = Math.min(this.#stored.nextMs, this.#heap.nextMs) <= sinceMs && this.isIndexed;
+    const isBehind = Math.min(this.#stored.nextMs, this.heap.nextMs) <= sinceMs && this.isIndexed;
     if (!isBehind || nowMs >= sinceMs + CATCH_UP_MS_MAX) this.#endCatchUp();
   }
 
@@ -234,25 +231,6 @@ export class Expiries {
     const waiters = this.#catchUp?.waiters ?? [];
     this.#catchUp = null;
     for (const resume of waiters) resume();
-  }
-
-  /** Average time to live of a namespace's keys, in ms, from an even sample of those in memory. */
-  averageTtlMs(namespace: Namespace, nowMs: number): number {
-    return this.#heap.averageTtlMs(namespace, nowMs);
-  }
-
-  /** See ExpiryHeap.hashCount. */
-  hashCount(namespace: Namespace): number {
-    return this.#heap.hashCount(namespace);
-  }
-
-  /** Removes keys that have left memory from the heap, once they are the majority. */
-  compact(residentCount: number): void {
-    this.#heap.compact(residentCount);
-  }
-
-  clear(): void {
-    this.#heap.clear();
   }
 }
 

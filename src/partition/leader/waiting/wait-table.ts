@@ -53,7 +53,7 @@ interface Wait {
 type WaitHost = Pick<LeaderHost, 'clock' | 'time' | 'graceUntilMs' | 'commandTimeoutMs' | 'node' | 'isSoleMember'>;
 
 interface WaitTableParts {
-  readonly time: Pick<LeaderTime, 'wakeAt'>;
+  readonly time: Pick<LeaderTime, 'wakeAt' | 'wakeAtTime'>;
   readonly scheduler: Pick<Scheduler, 'addReady' | 'defer'>;
   readonly answers: Pick<PendingAnswers, 'addRead'>;
   readonly observer?: WaitObserver;
@@ -146,7 +146,7 @@ export class WaitTable {
     const wait = this.#waitOf(job);
     this.#limited.delete(wait);
     this.#timeouts.set(wait, untilMs);
-    this.#wakeAtTime(untilMs);
+    this.#parts.time.wakeAtTime(untilMs);
   }
 
   /**
@@ -298,7 +298,7 @@ export class WaitTable {
     const { clock, time } = this.#host;
     const timedOut = this.#timeouts.takeDue(time.now()).sort((a, b) => a.number - b.number);
     for (const { job } of timedOut) if (job.state === 'blocked') this.resume(job);
-    this.#wakeAtTime(this.#timeouts.nextMs);
+    this.#parts.time.wakeAtTime(this.#timeouts.nextMs);
     const nowMs = clock.monotonicMs();
     for (const { job, lateReply } of this.#limited.keys()) {
       if (lateReply === null || (job.state !== 'deferred' && job.state !== 'suspended')) continue;
@@ -306,10 +306,5 @@ export class WaitTable {
       if (dueMs > nowMs) this.#parts.time.wakeAt(dueMs);
       else this.refuse(job, lateReply);
     }
-  }
-
-  #wakeAtTime(timeMs: number): void {
-    const { clock, time } = this.#host;
-    this.#parts.time.wakeAt(clock.monotonicMs() + Math.max(0, timeMs - time.now()));
   }
 }
