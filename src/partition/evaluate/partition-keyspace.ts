@@ -21,36 +21,28 @@ interface KeyspaceParts {
 
 export class PartitionKeyspace implements Keyspace, Databases {
   readonly #context: EvaluationContext;
-  readonly #namespaces: Namespaces;
-  readonly #reads: KeyReads;
-  readonly #changes: KeyChanges;
-  readonly #participants: LocalParticipants;
-  readonly #nowMs: () => number;
+  readonly #parts: KeyspaceParts;
 
   constructor(context: EvaluationContext, parts: KeyspaceParts) {
     this.#context = context;
-    this.#namespaces = parts.namespaces;
-    this.#reads = parts.reads;
-    this.#changes = parts.changes;
-    this.#participants = parts.participants;
-    this.#nowMs = parts.nowMs;
+    this.#parts = parts;
   }
 
   keyCount(namespace: Namespace): number {
-    if (this.#namespaces.expiringCount(namespace) > 0) this.#context.expiries.mustHaveCaughtUp();
-    this.#reads.observeAll();
-    return this.#namespaces.keyCount(namespace);
+    if (this.#parts.namespaces.expiringCount(namespace) > 0) this.#context.expiries.mustHaveCaughtUp();
+    this.#parts.reads.observeAll();
+    return this.#parts.namespaces.keyCount(namespace);
   }
 
   expiring(database: Namespace): ExpiringKeys {
-    this.#reads.observeAll();
-    const count = this.#namespaces.expiringCount(database);
+    this.#parts.reads.observeAll();
+    const count = this.#parts.namespaces.expiringCount(database);
     const { heap } = this.#context.expiries;
-    const averageTtlMs = count === 0 ? 0 : heap.averageTtlMs(database, this.#nowMs());
+    const averageTtlMs = count === 0 ? 0 : heap.averageTtlMs(database, this.#parts.nowMs());
     return {
       count,
       averageTtlMs,
-      hashes: this.#namespaces.keyCount(database) === 0 ? 0 : heap.hashCount(database),
+      hashes: this.#parts.namespaces.keyCount(database) === 0 ? 0 : heap.hashCount(database),
     };
   }
 
@@ -58,12 +50,12 @@ export class PartitionKeyspace implements Keyspace, Databases {
   mustHaveAllSlots(): void {
     const { first, last } = this.#context.host.slots;
     if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
-    this.#reads.related.noteAll();
+    this.#parts.reads.related.noteAll();
   }
 
   scan(request: ScanRequest): ScanPage {
-    const page = this.#context.scans.page(request, this.#nowMs());
-    this.#reads.observeAll();
+    const page = this.#context.scans.page(request, this.#parts.nowMs());
+    this.#parts.reads.observeAll();
     return page;
   }
 
@@ -74,22 +66,21 @@ export class PartitionKeyspace implements Keyspace, Databases {
   /**
    * After a split, other partitions must change, too: only a step of a transaction that spans all of them may proceed.
    */
-  #mustBeAll(): void {
+  #beforeChangeOfAll(): void {
+    const { participants } = this.#parts;
     const { slots } = this.#context.host.appliedState;
-    if (this.#participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
+    if (participants.own === null && slots !== null && !hasAllSlots(slots)) throw new WrongPartition();
+    participants.passAll();
+    participants.closeOthers();
   }
 
   flush(namespace: Namespace | 'all'): void {
-    this.#mustBeAll();
-    this.#participants.passAll();
-    this.#participants.closeOthers();
-    this.#changes.flush(namespace);
+    this.#beforeChangeOfAll();
+    this.#parts.changes.flush(namespace);
   }
 
   swap(first: number, second: number): void {
-    this.#mustBeAll();
-    this.#participants.passAll();
-    this.#participants.closeOthers();
-    this.#changes.swap({ first, second });
+    this.#beforeChangeOfAll();
+    this.#parts.changes.swap({ first, second });
   }
 }
