@@ -48,8 +48,8 @@ export function bitCount(value: StringValue, start: number, end: number): number
     const base = index * PAGE_BYTES;
     count += onesIn(page, Math.max(0, firstByte - base), Math.min(page.length, lastByte + 1 - base));
   }
-  count -= popCount8(byteAt(value, firstByte) & ~(0xff >> (start % 8)) & 0xff);
-  count -= popCount8(byteAt(value, lastByte) & (0xff >> (((end - 1) % 8) + 1)));
+  count -= popCount32(byteAt(value, firstByte) & ~(0xff >> (start % 8)) & 0xff);
+  count -= popCount32(byteAt(value, lastByte) & (0xff >> (((end - 1) % 8) + 1)));
   return count;
 }
 
@@ -236,19 +236,15 @@ function firstBitInByte(byte: number, bit: 0 | 1, from: number): number {
 function onesIn(page: Uint8Array, start: number, end: number): number {
   let count = 0;
   let at = start;
-  while (at < end && (page.byteOffset + at) % 4 !== 0) count += popCount8(page[at++] ?? 0);
+  while (at < end && (page.byteOffset + at) % 4 !== 0) count += popCount32(page[at++] ?? 0);
   const words = Math.floor((end - at) / 4);
   if (words > 0) {
     const aligned = new Int32Array(page.buffer, page.byteOffset + at, words);
     for (let i = 0; i < words; i++) count += popCount32(aligned[i] ?? 0);
     at += words * 4;
   }
-  while (at < end) count += popCount8(page[at++] ?? 0);
+  while (at < end) count += popCount32(page[at++] ?? 0);
   return count;
-}
-
-function popCount8(byte: number): number {
-  return popCount32(byte);
 }
 
 /** Adds neighbouring bits, pairs, nibbles, then all bytes at once (Warren, "Hacker's Delight", §5-1). */

@@ -11,7 +11,7 @@
 import { sortedScore } from '../score.ts';
 import { pendingKeyOf, pendingNameOf } from '../streams/pending-order.ts';
 import type { ElementIndex, LargeCollection } from './large.ts';
-import { type NameRange, PartialTable, type WantedRange } from './name-ranges.ts';
+import { PartialTable, type WantedRange } from './name-ranges.ts';
 import type { Block } from './order-counts.ts';
 import { SortedTable } from './sorted-table.ts';
 import type { CollectionType } from './types.ts';
@@ -41,13 +41,15 @@ export function memberAt(type: CollectionType, orderKey: string, payload: string
 }
 
 /** The loaded members of a partly loaded collection, in the stored order. */
-export class PartialOrder implements ElementIndex {
+export class PartialOrder extends PartialTable implements ElementIndex {
   readonly #type: CollectionType;
-  readonly #positions = new SortedTable();
-  readonly #partial = new PartialTable(this.#positions);
+  readonly #positions: SortedTable;
 
   constructor(type: CollectionType) {
+    const positions = new SortedTable();
+    super(positions);
     this.#type = type;
+    this.#positions = positions;
   }
 
   admitted(name: string, payload: string): void {
@@ -66,21 +68,6 @@ export class PartialOrder implements ElementIndex {
     return null;
   }
 
-  /** All members in this range of order keys are in memory. */
-  complete(range: NameRange): void {
-    this.#partial.complete(range);
-  }
-
-  /** True if all that is wanted is in memory. */
-  holds(wanted: WantedRange): boolean {
-    return this.#partial.holds(wanted);
-  }
-
-  /** How many members of a range are in memory. */
-  countIn(range: NameRange): number {
-    return this.#partial.countIn(range);
-  }
-
   /** The number of members below an order key in this block, which must be in memory. */
   countBelow(orderKey: string, { from, before }: Block): number {
     return before + this.#positions.countBelow(orderKey) - this.#positions.countBelow(from);
@@ -88,7 +75,7 @@ export class PartialOrder implements ElementIndex {
 
   /** The wanted members with their payloads, in order. */
   members(wanted: WantedRange): readonly (readonly [name: string, payload: string])[] {
-    const { first, end } = this.#partial.indexRangeOf(wanted);
+    const { first, end } = this.indexRangeOf(wanted);
     return Array.from({ length: end - first }, (_, i) => {
       const payload = this.#positions.payloadAt(first + i);
       return [memberAt(this.#type, this.#positions.nameAt(first + i), payload), payload];

@@ -34,16 +34,16 @@ export class DumpWriter {
     const writer = this.#writer;
     if (typeof length === 'bigint') {
       writer.u8(LENGTH_64);
-      this.#u32BigEndian(Number(BigInt.asUintN(32, length >> 32n)));
-      this.#u32BigEndian(Number(BigInt.asUintN(32, length)));
+      writer.u32be(Number(BigInt.asUintN(32, length >> 32n)));
+      writer.u32be(Number(BigInt.asUintN(32, length)));
     } else if (length < 0x40) writer.u8(length);
     else if (length < 0x4000) {
       writer.u8(0x40 | (length >>> 8));
       writer.u8(length);
     } else {
       writer.u8(length < TWO_32 ? LENGTH_32 : LENGTH_64);
-      if (length >= TWO_32) this.#u32BigEndian(Math.floor(length / TWO_32));
-      this.#u32BigEndian(length);
+      if (length >= TWO_32) writer.u32be(Math.floor(length / TWO_32));
+      writer.u32be(length);
     }
   }
 
@@ -97,9 +97,5 @@ export class DumpWriter {
     }
     writer.bytes(sum.digest());
     return writer.finish();
-  }
-
-  #u32BigEndian(value: number): void {
-    for (let shift = 24; shift >= 0; shift -= 8) this.#writer.u8(value >>> shift);
   }
 }
