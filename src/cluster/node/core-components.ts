@@ -15,16 +15,7 @@ import { ClusterOrder, type ClusterOrderHost } from '../order/cluster-order.ts';
 import { LoadProbes } from '../members/health/load-probes.ts';
 import type { Peer } from '../../transport/connector.ts';
 
-export interface CoreComponents {
-  readonly engine: Engine;
-  readonly routes: RouteTable;
-  readonly version: ClusterVersion;
-  readonly transport: Transport;
-  readonly messenger: Messenger;
-  readonly progress: WorkProgress;
-  readonly order: ClusterOrder;
-  readonly load: LoadProbes;
-}
+export type CoreComponents = ReturnType<typeof createCoreComponents>;
 
 interface CoreCallbacks extends Pick<Required<TransportEvents>, 'snapshotConnection' | 'joinConnection' | 'removed'> {
   readonly beforeTick: () => void;
@@ -32,8 +23,8 @@ interface CoreCallbacks extends Pick<Required<TransportEvents>, 'snapshotConnect
   readonly changeMembers: Members['change'];
 }
 
-export function createCoreComponents(options: ClusterNodeOptions, callbacks: CoreCallbacks): CoreComponents {
-  const { platform, data, log, topology, dataDirectory, settings } = options;
+export function createCoreComponents(options: ClusterNodeOptions, callbacks: CoreCallbacks) {
+  const { platform, log, topology, settings } = options;
   const { clock } = platform;
   const { values } = settings;
   const durable = new StorageClass({
@@ -60,12 +51,8 @@ export function createCoreComponents(options: ClusterNodeOptions, callbacks: Cor
   });
   const routes = new RouteTable(topology);
   const { replicas } = engine;
-  const version = new ClusterVersion(options.version, {
-    platform,
-    log,
-    dataDirectory,
-    data,
-    topology,
+  const version: ClusterVersion = new ClusterVersion(options.version, {
+    ...options,
     transport: () => transport,
     consent: () => consent,
     mayDecide: () => replicas.get(METADATA_GROUP)?.isServing === true && routes.mayStoreList,

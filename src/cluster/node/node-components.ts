@@ -17,7 +17,7 @@ import { SessionRequests } from '../requests/session-requests.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { NodeReplicas } from './node-replicas.ts';
-import { RebalancingComponents } from './rebalancing-components.ts';
+import { createRebalancingComponents, type RebalancingComponents } from './rebalancing-components.ts';
 import { type CoreComponents, createCoreComponents, peersOf } from './core-components.ts';
 import { createReplicaHost, type ReplicaServices } from './replica-services.ts';
 import { createReplicationComponents, type ReplicationComponents } from './replication-components.ts';
@@ -76,7 +76,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     peers,
     submit: (work) => requests.submit(work),
   });
-  const { router, forwarder, changes, metadata, transactions } = routing;
+  const { router, changes, metadata, transactions } = routing;
   metadata.settings.onChange = () => sharedSettings.textChanged();
   const replication = createReplicationComponents(options, {
     ...core,
@@ -103,16 +103,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     changing: (repartitioned) => changes.subscriptions.partitionsRepartitioned(repartitioned),
     changed: (repartitioned) => listChanged(components, topology, repartitioned),
   });
-  const serving = new Serving({
-    topology,
-    members,
-    messenger,
-    replicas: engine.replicas,
-    router,
-    forwarder,
-    changes,
-    discovery,
-  });
+  const serving = new Serving({ ...routing, topology, members, messenger, replicas: engine.replicas, discovery });
   const earlyPreVote = new EarlyPreVote();
   // After the quiescer, which wakes the replicas before they learn that a link is lost.
   const raftMessages = new RaftMessages({ messenger, transport, engine, earlyPreVote });
@@ -122,7 +113,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const ephemeral: EphemeralClass = createEphemeralClass(options, built, (storage, begun) =>
     replicas.openEphemeral(storage, begun, ephemeral),
   );
-  const rebalancing = new RebalancingComponents(options, { ...built, ephemeral }, (merge) =>
+  const rebalancing = createRebalancingComponents(options, { ...built, ephemeral }, (merge) =>
     replicas.mergeIn.stageOf(merge),
   );
   const expiry = { isPaused: false };
@@ -136,12 +127,8 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     redlockDetector: new RedlockDetector({ clock, log, stats: routing.keyspaceStats }),
   };
   const replicas: NodeReplicas = new NodeReplicas(options, {
-    engine,
-    alarm,
-    members,
+    ...built,
     memberText: metadata.members,
-    snapshotInstaller: replication.snapshotInstaller,
-    quarantine: replication.quarantine,
     earlyPreVote,
     merges: rebalancing.merges,
     hostOf: (storage) => createReplicaHost(options, services, storage),
@@ -155,15 +142,8 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     transactions: transactions.sessions,
     ephemeral,
   });
-  const components: NodeComponents = {
-    ...built,
-    ...createHolds(options, built),
-    ephemeral,
-    rebalancing,
-    replicas,
-    requests,
-    expiry,
-  };
+  const holds = createHolds(options, built);
+  const components: NodeComponents = { ...built, ...holds, ephemeral, rebalancing, replicas, requests, expiry };
   return components;
 }
 

@@ -58,9 +58,9 @@ export class NodeReplicas {
   readonly #durableHost: ReplicaHost<Replica>;
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, InheritedState>();
-  /** Number of the groups that have a replica here. */
   /** The replicas of a store share its lists of names. */
   readonly #names = new WeakMap<DataStore, IndexedNames>();
+  /** Number of the groups that have a replica here. */
   #placementCount = 1;
   readonly #removal: ReplicaRemoval;
   /** Groups that are opened when the current list is known; see `#mayHaveSpread`. */

@@ -1,61 +1,30 @@
 /** Connects a replica to the components of its node. */
 import type { Alarm } from '../../base/alarm.ts';
 import { METADATA_GROUP } from '../../base/ids.ts';
-import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
-import type { KeyspaceStats } from '../../partition/evaluate/keyspace-stats.ts';
-import type { WriteFlow } from '../../partition/leader/flow/log-pressure.ts';
 import type { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';
-import type { Engine } from '../../partition/replica/engine.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
-import type { Transport } from '../../transport/transport.ts';
-import type { DataBound } from '../eviction/data-bound.ts';
-import type { ClusterVersion } from '../members/versions/cluster-version.ts';
-import type { DiskReports } from '../members/health/disk-reports.ts';
-import type { WorkProgress } from '../members/work-progress.ts';
-import type { Quarantine } from '../members/quarantine.ts';
 import type { RaftMessages } from '../members/raft-messages.ts';
 import type { Serving } from '../members/serving.ts';
-import type { TimeLag } from '../members/time-lag.ts';
-import type { ClusterMetadata } from '../metadata/cluster-metadata.ts';
-import type { ClusterPubSub } from '../pubsub/pubsub.ts';
-import type { Transactions } from '../requests/transactions/transactions.ts';
-import type { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
-import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
+import type { CoreComponents } from './core-components.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import type { NodeReplicas } from './node-replicas.ts';
 import type { Splits } from '../rebalancing/splits.ts';
-import type { RevisionOrder } from '../../partition/revision-order.ts';
+import type { ReplicationComponents } from './replication-components.ts';
+import type { RequestComponents } from './request-components.ts';
+import type { StatusComponents } from './status-components.ts';
 
-export interface ReplicaServices {
-  readonly engine: Engine;
-  readonly transport: Transport;
-  readonly version: ClusterVersion;
-  readonly progress: WorkProgress;
-  readonly load: { readonly baseLatencyMs: number };
-  readonly timeLag: TimeLag;
-  readonly quarantine: Quarantine;
-  readonly disks: DiskReports;
-  readonly flow: WriteFlow;
-  readonly order: RevisionOrder;
-  readonly dataBound: DataBound;
-  readonly keyspaceStats: KeyspaceStats;
+export interface ReplicaServices extends CoreComponents, StatusComponents, RequestComponents, ReplicationComponents {
   readonly redlockDetector: RedlockDetector;
-  readonly eventDemand: EventDemand;
   readonly expiry: { readonly isPaused: boolean };
   /** A function, because `NodeReplicas` asks for a host while it is being created. */
   readonly replicas: () => NodeReplicas;
   readonly alarm: Pick<Alarm, 'at'>;
-  readonly metadata: Pick<ClusterMetadata, 'applied'>;
-  readonly pubsub: Pick<ClusterPubSub, 'publishAll'>;
   readonly raftMessages: Pick<RaftMessages, 'send'>;
   readonly serving: Pick<Serving, 'changed'>;
-  readonly snapshotInstaller: Pick<SnapshotInstaller, 'install'>;
-  readonly snapshotSender: Pick<SnapshotSender, 'send'>;
   readonly splits: Pick<Splits, 'completed'>;
-  readonly transactions: Pick<Transactions, 'abandoned'>;
 }
 
 /** Hot path. V8 would store an object literal with getters as a hash table, so this one has none. */

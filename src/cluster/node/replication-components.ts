@@ -17,18 +17,7 @@ import { isFrozen } from './local-placements.ts';
 import { electionTicksOf, idleHeartbeatTicksOf } from './raft-ticks.ts';
 import type { CoreComponents } from './core-components.ts';
 
-export interface ReplicationComponents {
-  readonly snapshotSender: SnapshotSender;
-  readonly snapshotInstaller: SnapshotInstaller;
-  readonly diskRelief: DiskRelief;
-  readonly lags: ReplicaLags;
-  readonly quarantine: Quarantine;
-  readonly scrub: Scrub;
-  readonly clockCheck: ClockCheck;
-  readonly timeLag: TimeLag;
-  readonly bootstrap: Bootstrap;
-  readonly quiescer: Quiescer;
-}
+export type ReplicationComponents = ReturnType<typeof createReplicationComponents>;
 
 interface ReplicationInputs extends CoreComponents {
   readonly disks: DiskReports;
@@ -36,63 +25,40 @@ interface ReplicationInputs extends CoreComponents {
   readonly clusterCreated: (wallMs: number) => void;
 }
 
-export function createReplicationComponents(
-  options: ClusterNodeOptions,
-  inputs: ReplicationInputs,
-): ReplicationComponents {
-  const { platform, log, topology, dataDirectory, settings } = options;
-  const { clock } = platform;
+export function createReplicationComponents(options: ClusterNodeOptions, inputs: ReplicationInputs) {
+  const { platform, log, topology, dataDirectory, settings, pace } = options;
+  const { clock, disk, process } = platform;
   const { node } = options.identity;
   const { engine, messenger, clusterCreated } = inputs;
-  const { durable } = engine;
+  const { replicas } = engine.durable;
   const catchUp = createCatchUpComponents(options, inputs);
-  const { snapshotSender, snapshotInstaller } = catchUp;
-  const quarantine = new Quarantine({
-    clock,
-    disk: platform.disk,
-    process: platform.process,
-    log,
-    dataDirectory,
-    messenger,
-    engine,
-    isReceiving: (group) => snapshotInstaller.isReceiving(group),
-    sendCopy: (replica, to) => snapshotSender.sendCopy(replica, to),
-  });
-  const scrub = new Scrub({
-    pace: options.pace,
-    node,
-    platform,
-    log,
-    settings,
-    messenger,
-    replicas: () => durable.replicas,
-  });
-  const clockCheck = new ClockCheck(log, durable.replicas);
-  const timeLag = new TimeLag({ disk: platform.disk, log, dataDirectory, topology, replicas: durable.replicas });
-  const bootstrap = new Bootstrap({
-    node,
-    clock,
-    log,
-    topology,
-    messenger,
-    replicas: durable.replicas,
-    clusterCreated,
-  });
   const electionTicks = electionTicksOf(settings.values);
-  const quiescer = new Quiescer({
-    platform,
-    engine,
-    messenger,
-    electionTicks,
-    idleHeartbeatTicks: idleHeartbeatTicksOf(electionTicks),
-  });
-  return { ...catchUp, quarantine, scrub, clockCheck, timeLag, bootstrap, quiescer };
+  const idleHeartbeatTicks = idleHeartbeatTicksOf(electionTicks);
+  return {
+    ...catchUp,
+    quarantine: new Quarantine({
+      clock,
+      disk,
+      process,
+      log,
+      dataDirectory,
+      messenger,
+      engine,
+      isReceiving: (group) => catchUp.snapshotInstaller.isReceiving(group),
+      sendCopy: (replica, to) => catchUp.snapshotSender.sendCopy(replica, to),
+    }),
+    scrub: new Scrub({ pace, node, platform, log, settings, messenger, replicas: () => replicas }),
+    clockCheck: new ClockCheck(log, replicas),
+    timeLag: new TimeLag({ disk, log, dataDirectory, topology, replicas }),
+    bootstrap: new Bootstrap({ node, clock, log, topology, messenger, replicas, clusterCreated }),
+    quiescer: new Quiescer({ platform, engine, messenger, electionTicks, idleHeartbeatTicks }),
+  };
 }
 
 function createCatchUpComponents(
   { platform, log, topology, dataDirectory, settings, pace }: ClusterNodeOptions,
   { engine, transport, messenger, disks, flow }: ReplicationInputs,
-): Pick<ReplicationComponents, 'snapshotSender' | 'snapshotInstaller' | 'diskRelief' | 'lags'> {
+) {
   const { replicas } = engine.durable;
   const peers: Peers = {
     isUp: (node) => messenger.isUp(node),

@@ -34,21 +34,7 @@ import type { ClusterNodeOptions } from './node-options.ts';
 import type { CoreComponents } from './core-components.ts';
 import { RetryWindow } from '../requests/retry-window.ts';
 
-export interface RequestComponents {
-  readonly keyspaceStats: KeyspaceStats;
-  readonly eventDemand: EventDemand;
-  readonly pubsub: ClusterPubSub;
-  readonly router: Router;
-  readonly changes: ClusterChanges;
-  readonly calls: GroupCalls;
-  readonly feed: ClusterChangeFeed;
-  readonly ranges: KeyRanges;
-  readonly transactions: Transactions;
-  readonly metadata: ClusterMetadata;
-  readonly forwarder: Forwarder;
-  readonly replicaWait: ReplicaWait;
-  readonly dataCommands: readonly DataCommand[];
-}
+export type RequestComponents = ReturnType<typeof createRequestComponents>;
 
 interface RequestInputs extends CoreComponents {
   readonly alarm: Alarm;
@@ -70,7 +56,7 @@ const INTERNAL_SPECS = [
   floorSpec,
 ];
 
-export function createRequestComponents(options: ClusterNodeOptions, inputs: RequestInputs): RequestComponents {
+export function createRequestComponents(options: ClusterNodeOptions, inputs: RequestInputs) {
   const { platform, data, log, topology, settings } = options;
   const { clock, timers } = platform;
   const { node, bootEpoch } = options.identity;
@@ -160,7 +146,6 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
   });
   // It registers its handlers with the messenger, and nothing else calls it.
   new ForwardedReads({ messenger, peers, replicas, commands, supports });
-  const replicaWait = new ReplicaWait({ clock, timers, node, messenger, replicas, routes });
   return {
     keyspaceStats,
     eventDemand,
@@ -173,7 +158,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     transactions,
     metadata,
     forwarder,
-    replicaWait,
+    replicaWait: new ReplicaWait({ clock, timers, node, messenger, replicas, routes }),
     dataCommands,
   };
 }

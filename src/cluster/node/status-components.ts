@@ -18,20 +18,7 @@ import type { SharedSettings } from '../metadata/shared-settings.ts';
 import type { CoreComponents } from './core-components.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 
-export interface StatusComponents {
-  readonly disks: DiskReports;
-  readonly health: NodeHealth;
-  readonly flow: FlowControl;
-  readonly dataBound: DataBound;
-  readonly colocation: Colocation;
-  readonly discovery: NodeDiscovery;
-  readonly leaderships: Leaderships;
-  readonly peers: Peers;
-  readonly longSteps: LongStepWarnings;
-  readonly slowScripts: SlowScriptReports;
-  readonly reports: ReportQueries;
-  readonly peerClients: ClientQueries;
-}
+export type StatusComponents = ReturnType<typeof createStatusComponents>;
 
 interface StatusInputs extends CoreComponents {
   readonly sharedSettings: SharedSettings;
@@ -39,19 +26,16 @@ interface StatusInputs extends CoreComponents {
   readonly takeContended: TransactionStats['takeContended'];
 }
 
-export function createStatusComponents(options: ClusterNodeOptions, inputs: StatusInputs): StatusComponents {
+export function createStatusComponents(options: ClusterNodeOptions, inputs: StatusInputs) {
   const { platform, log, topology, settings } = options;
-  const { clock } = platform;
   const { node, bootEpoch } = options.identity;
   const { values } = settings;
   const { engine, routes, transport, messenger, sharedSettings, takeContended } = inputs;
   const { replicas, durable } = engine;
+  const host = { node, platform, clock: platform.clock, log, settings, topology, messenger };
   const disks = new DiskReports(options.space, messenger);
   const health = new NodeHealth({
-    node,
-    clock,
-    log,
-    messenger,
+    ...host,
     syncs: engine.syncs,
     tickMs: values['heartbeat-interval'],
     electionTimeoutMs: values['election-timeout'],
@@ -66,39 +50,18 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   });
   const isSick = health.isSick.bind(health);
   const flow = new FlowControl({ node, messenger, data: durable.data, tickMs: values['heartbeat-interval'], isSick });
-  const dataBound = new DataBound({
-    node,
-    platform,
-    settings,
-    topology,
-    messenger,
-    sharedSettings,
-  });
+  const dataBound = new DataBound({ ...host, sharedSettings });
   const colocation = new Colocation({
-    node,
-    clock,
-    settings,
-    topology,
-    messenger,
+    ...host,
     replicas: durable.replicas,
     takeContended,
     leaderOf: (group) => routes.route(group).leader,
   });
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
   const leaderZones = (): string => (inputs.version.has('leaderZones') ? settings.values['leader-zones'] : '');
-  const preferences = { leaderZones, topology, colocation, discovery, flow, members: inputs.members };
-  const leaderships = new Leaderships({ node, platform, log, messenger, replicas, disks, health, ...preferences });
+  const preferences = { leaderZones, colocation, discovery, flow, members: inputs.members };
+  const leaderships = new Leaderships({ ...host, replicas, disks, health, ...preferences });
   settings.onChange('leader-zones', () => leaderships.preferenceChanged());
-  const peers = new Peers({ messenger, node, bootEpoch });
-  const longSteps = new LongStepWarnings({
-    messenger,
-    engine,
-    topology,
-    electionTimeoutMs: values['election-timeout'],
-  });
-  const slowScripts = new SlowScriptReports(messenger);
-  const reports = new ReportQueries(messenger);
-  const peerClients = new ClientQueries(messenger);
   return {
     disks,
     health,
@@ -107,11 +70,11 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
     colocation,
     discovery,
     leaderships,
-    peers,
-    longSteps,
-    slowScripts,
-    reports,
-    peerClients,
+    peers: new Peers({ messenger, node, bootEpoch }),
+    longSteps: new LongStepWarnings({ messenger, engine, topology, electionTimeoutMs: values['election-timeout'] }),
+    slowScripts: new SlowScriptReports(messenger),
+    reports: new ReportQueries(messenger),
+    peerClients: new ClientQueries(messenger),
   };
 }
 

@@ -36,18 +36,9 @@ interface TransactionsOptions
   readonly pubsub: { publishAll(publications: readonly Announcement[]): void };
 }
 
-export interface Transactions {
-  readonly host: TransactionHost;
-  readonly leaders: LeaderSteps;
-  readonly coordinator: Coordinator;
-  readonly sessions: SessionTransactions;
-  readonly abandoned: AbandonedTransactions;
-  /** Begins an interactive transaction of a session. */
-  begin(options: TransactionOptions, mark: WriteMark): InteractiveTransaction;
-  close(): void;
-}
+export type Transactions = ReturnType<typeof createTransactions>;
 
-export function createTransactions(options: TransactionsOptions): Transactions {
+export function createTransactions(options: TransactionsOptions) {
   const leaders = new LeaderSteps(options);
   const blocked = new BlockedClients();
   const host = createHost(options, leaders, blocked);
@@ -61,7 +52,9 @@ export function createTransactions(options: TransactionsOptions): Transactions {
     coordinator,
     sessions: new SessionTransactions(host, options, { coordinator, asOfReads, blocked }),
     abandoned,
-    begin: (chosen, mark) => new InteractiveTransaction({ host, twoPhase, asOfReads }, { options: chosen, mark }),
+    /** Begins an interactive transaction of a session. */
+    begin: (chosen: TransactionOptions, mark: WriteMark) =>
+      new InteractiveTransaction({ host, twoPhase, asOfReads }, { options: chosen, mark }),
     close() {
       abandoned.close();
       coordinator.close();
