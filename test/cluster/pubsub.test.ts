@@ -7,8 +7,7 @@ import { mustExist } from '../../src/base/assert.ts';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Subscribed, Subscribers } from '../../src/cluster/api.ts';
-import { ANSWER_MS, SENT_PER_TICK, UNTAKEN_BYTES_MAX } from '../../src/cluster/pubsub/message-bus.ts';
-import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
+import { ANSWER_MS, MessageBus, SENT_PER_TICK, UNTAKEN_BYTES_MAX } from '../../src/cluster/pubsub/message-bus.ts';
 import { eventBitsOf, KEY_EVENTS } from '../../src/commands/framework/key-events.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
@@ -50,7 +49,7 @@ class World {
     NODES.map((id) => {
       const link = new LinkDouble(this.time);
       const listeners = new Listeners();
-      const pubsub = new ClusterPubSub({
+      const pubsub = new MessageBus({
         messenger: link.messenger,
         log: silentLogger,
         node: id,
@@ -66,7 +65,7 @@ class World {
     this.deliver();
   }
 
-  node(id: number): { link: LinkDouble; listeners: Listeners; pubsub: ClusterPubSub } {
+  node(id: number): { link: LinkDouble; listeners: Listeners; pubsub: MessageBus } {
     return this.nodes.get(id) ?? assert.fail();
   }
 

@@ -25,7 +25,7 @@ import { SlowScriptReports } from '../../src/cluster/members/slow-scripts.ts';
 import { ClientQueries } from '../../src/cluster/members/client-queries.ts';
 import { NodeDiscovery } from '../../src/cluster/members/discovery.ts';
 import { Messenger } from '../../src/cluster/messenger.ts';
-import { ClusterPubSub } from '../../src/cluster/pubsub/pubsub.ts';
+import { MessageBus } from '../../src/cluster/pubsub/message-bus.ts';
 import type { KeyspaceCounts } from '../../src/commands/framework/keyspace-counts.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
@@ -104,7 +104,7 @@ export class MemoryCluster implements Cluster {
 
   readonly #timers: Timers;
 
-  readonly pubsub: ClusterPubSub;
+  readonly pubsub: MessageBus;
   readonly discovery: NodeDiscovery;
   readonly peerClients: ClientQueries;
   readonly longSteps = { announce: (): null => null, expect: (): void => undefined };
@@ -126,7 +126,7 @@ export class MemoryCluster implements Cluster {
     this.discovery = new NodeDiscovery(messenger, 1, () => 0);
     this.peerClients = new ClientQueries(messenger);
     this.slowScripts = new SlowScriptReports(messenger);
-    this.pubsub = new ClusterPubSub({
+    this.pubsub = new MessageBus({
       messenger,
       log: silentLogger,
       node: 1,

@@ -19,7 +19,7 @@ import type { Peers } from '../members/peers.ts';
 import { ReplicaWait } from '../members/replica-wait.ts';
 import { internalSpecs } from '../metadata/internal-specs.ts';
 import { ClusterMetadata } from '../metadata/cluster-metadata.ts';
-import { ClusterPubSub } from '../pubsub/pubsub.ts';
+import { MessageBus } from '../pubsub/message-bus.ts';
 import { createTransactions, type Transactions } from '../requests/transactions/transactions.ts';
 import { ForwardedReads } from '../requests/forwarded-reads.ts';
 import { ForwardedTransactions } from '../requests/transactions/forwarded-transactions.ts';
@@ -66,7 +66,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
   const eventDemand = new EventDemand();
   const commandTimeoutMs = (): number => settings.values['command-timeout'];
   const supports = (group: GroupId, term: Term): boolean => replicas.get(group)?.core.supports(term) ?? false;
-  const pubsub = new ClusterPubSub({ log, messenger, node, eventDemand });
+  const pubsub = new MessageBus({ log, messenger, node, eventDemand });
   const remoteLeaders = new RemoteLeaders(messenger, supports);
   const router: Router = new Router(routes, {
     clock,

@@ -1,5 +1,6 @@
 /**
- * Delivers published messages to the subscribers of all nodes.
+ * This folder connects the publishers and subscribers of all nodes. `MessageBus` is its entry point: node/ creates it,
+ * and the server uses it through cluster/api.ts. The server of each node knows the subscriptions of its clients.
  *
  * The node of the publisher sends each message to every connected node, which hands it to its subscribers and answers
  * how many there were. Messages to a node share an ordered stream, so they keep their order. A message is sent once and
@@ -12,19 +13,34 @@
  * refused. Messages of transactions and scripts cannot be refused after the commit; they may take up twice as much,
  * then that node misses them.
  */
+import { KahunaError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import * as s from '../../base/schema.ts';
 import { KEYEVENT, KEYSPACE, type KeyEvent } from '../../commands/framework/key-events.ts';
-import { type Broadcast, isKeyEvent, type Publication } from '../../commands/framework/publication.ts';
+import {
+  type Announcement,
+  type Broadcast,
+  isKeyEvent,
+  isScriptReads,
+  type Publication,
+} from '../../commands/framework/publication.ts';
 import type { EventDemand } from '../../partition/evaluate/event-demand.ts';
-import { readAnnouncement, writeAnnouncement } from '../../partition/records/publications.ts';
+import {
+  hasPublications,
+  readAnnouncement,
+  splitPublications,
+  writeAnnouncement,
+} from '../../partition/records/publications.ts';
 import { tryAgain } from '../../resp/errors.ts';
-import type { Publisher, Subscribers } from '../api.ts';
+import type { Reply } from '../../resp/reply.ts';
+import type { Publisher, PubSub, Subscribed, Subscribers } from '../api.ts';
 import { PUBLICATION_STREAM } from '../message-streams.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import { type Caller, type CallOutcome, PeerCalls } from '../peer-calls.ts';
+import { UNREADABLE } from '../requests/decoded-reply.ts';
+import { SubscriptionQueries } from './subscription-queries.ts';
 
 /** In all three messages, the id is 0 if nobody waits for the answer. */
 const PUBLICATION = defineMessage({
@@ -77,8 +93,10 @@ interface Peer {
   untakenBytes: number;
 }
 
-export class MessageBus {
+export class MessageBus implements PubSub {
+  onScriptReads: PubSub['onScriptReads'] = () => undefined;
   readonly #host: MessageBusHost;
+  readonly #queries: SubscriptionQueries;
   readonly #calls: PeerCalls<Taken>;
   /** The connected nodes. */
   #peers: readonly Peer[] = [];
@@ -107,11 +125,21 @@ export class MessageBus {
     messenger.onLinkDown((node) => {
       this.#peers = this.#peers.filter((peer) => peer.node !== node);
     });
+    this.#queries = new SubscriptionQueries(messenger);
   }
 
   /** The server of this node has begun to accept subscribers. */
   attach(subscribers: Subscribers): void {
     this.#subscribers = subscribers;
+    this.#queries.attach(subscribers);
+  }
+
+  names(of: Subscribed): Promise<ReadonlySet<string>> {
+    return this.#queries.names(of);
+  }
+
+  counts(of: Subscribed, names: readonly string[]): Promise<readonly number[]> {
+    return this.#queries.counts(of, names);
   }
 
   publish(publication: Publication, publisher: Publisher): void {
@@ -138,11 +166,30 @@ export class MessageBus {
     if (missing === 0) publisher.complete(receivers);
   }
 
+  /** Publishes the messages that the answer to a request carries, and returns the answer itself. */
+  released(reply: Reply): Reply {
+    if (!hasPublications(reply)) return reply;
+    try {
+      const { publications, reply: inner } = splitPublications(reply);
+      this.publishAll(publications);
+      return inner;
+    } catch (error) {
+      if (error instanceof KahunaError) return UNREADABLE;
+      throw error;
+    }
+  }
+
   /**
-   * Publishes the messages of a committed transaction or script, and events. A very large batch is spread over several
-   * ticks of the event loop, and later messages queue behind it.
+   * Publishes the messages of a committed transaction or script, and events. Reads stay on this node. A very large
+   * batch is spread over several ticks of the event loop, and later messages queue behind it.
    */
-  publishAll(publications: readonly Broadcast[]): void {
+  publishAll(announcements: readonly Announcement[]): void {
+    const publications: Broadcast[] = [];
+    for (const one of announcements) {
+      if (isScriptReads(one)) this.onScriptReads(one);
+      else publications.push(one);
+    }
+    if (publications.length === 0) return;
     if (this.#backlog.length === 0 && publications.length <= SENT_PER_TICK) {
       this.#publishNow(publications);
       return;
@@ -255,6 +302,7 @@ export class MessageBus {
   close(): void {
     this.#isClosed = true;
     for (const { node } of this.#peers) this.#giveUp(node);
+    this.#queries.close();
   }
 }
 
