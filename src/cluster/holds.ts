@@ -55,6 +55,7 @@ import { fail, historyGone, stepMalformed } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
+import { itemsOf, mustSucceed } from './internal-replies.ts';
 import type { LiveTopology } from './topology.ts';
 
 const TOO_MANY_HOLDS = new ErrorReply(
@@ -301,12 +302,14 @@ export class Holds implements HoldsApi {
 
   async list(): ReturnType<HoldsApi['list']> {
     const reply = await this.#host.calls.call(METADATA_GROUP, listSpec, []);
-    return specsOf(reply).map(([id, holder, at, ttlMs]) => ({
-      id: Number(id),
-      holder: textOf(holder ?? null),
-      at: Number(at),
-      ttlMs: Number(ttlMs),
-    }));
+    return itemsOf(reply)
+      .map(itemsOf)
+      .map(([id, holder, at, ttlMs]) => ({
+        id: Number(id),
+        holder: textOf(holder ?? null),
+        at: Number(at),
+        ttlMs: Number(ttlMs),
+      }));
   }
 
   /**
@@ -320,7 +323,7 @@ export class Holds implements HoldsApi {
 
   async #change(command: DataCommand, args: readonly Buffer[]): Promise<Changed> {
     const reply = await this.#host.calls.call(METADATA_GROUP, command, args);
-    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = specOf(reply).map(Number);
+    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = itemsOf(reply).map(Number);
     return { id, at, revision, floor, expiresAtMs, passed };
   }
 
@@ -347,9 +350,7 @@ export class Holds implements HoldsApi {
     deadlineMs = this.#host.calls.newDeadlineMs(),
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
-    const reply = await this.#host.calls.call(group, holdSpec, args, { deadlineMs });
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    return Number(reply);
+    return Number(mustSucceed(await this.#host.calls.call(group, holdSpec, args, { deadlineMs })));
   }
 
   // -------------------------------------------------------------------------------------------------------------
@@ -399,15 +400,6 @@ export class Holds implements HoldsApi {
 
 function numeral(number: number): Buffer {
   return Buffer.from(String(number));
-}
-
-function specOf(reply: Reply): readonly Reply[] {
-  if (reply instanceof ErrorReply) throw new ReplyError(reply);
-  return Array.isArray(reply) ? (reply as readonly Reply[]) : [];
-}
-
-function specsOf(reply: Reply): readonly (readonly Reply[])[] {
-  return specOf(reply).map(specOf);
 }
 
 function textOf(reply: Reply): string {

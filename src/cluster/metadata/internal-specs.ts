@@ -10,30 +10,26 @@ import { backupChangesSpec, backupLoadSpec, backupPageSpec } from '../../partiti
 import { evaluationOf } from '../../partition/evaluate/past/hold-specs.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
-import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
+import { itemsOf } from '../internal-replies.ts';
 import { scriptSpecs } from './script-catalog.ts';
 import { functionSpecs, generationSpecs, memberSpecs, relationSpecs, settingSpecs, userSpecs } from './shared-text.ts';
 
+/** A read in constant time. */
+function query(name: string, group: DataCommand['group'], summary: string, run: DataCommand['run']): DataCommand {
+  const flags = ['readonly', 'fast'] as const;
+  return defineCommand({ name, group, since: '0.1.0', summary, complexity: 'O(1)', flags, args: [], arity: -1, run });
+}
+
 /** Answers with the key counts of the session's database in a partition; `keyspaceOf` reads the answer. */
-export const keyspaceSpec: DataCommand = defineCommand({
-  name: '%KEYSPACE',
-  group: 'generic',
-  since: '0.1.0',
-  summary: 'Keys of a database in one partition; internal',
-  complexity: 'O(1)',
-  flags: ['readonly', 'fast'],
-  args: [],
-  arity: -1,
-  run: (view, args): Reply => {
-    const { count, averageTtlMs, hashes } = evaluationOf(view).keyspace.expiring(args.database);
-    return [view.keyspace.keyCount(args.database), count, averageTtlMs, hashes];
-  },
+export const keyspaceSpec = query('%KEYSPACE', 'generic', 'Keys of a database in one partition', (view, args) => {
+  const { count, averageTtlMs, hashes } = evaluationOf(view).keyspace.expiring(args.database);
+  return [view.keyspace.keyCount(args.database), count, averageTtlMs, hashes];
 });
 
 /** Throws ReplyError if the partition answered with an error. */
 export function keyspaceOf(reply: Reply): KeyspaceCounts {
-  if (reply instanceof ErrorReply) throw new ReplyError(reply);
-  const [keys = 0, expiring = 0, averageTtlMs = 0, expiringHashes = 0] = Array.isArray(reply) ? reply.map(Number) : [];
+  const [keys = 0, expiring = 0, averageTtlMs = 0, expiringHashes = 0] = itemsOf(reply).map(Number);
   return { keys, expiring, averageTtlMs, expiringHashes };
 }
 
@@ -46,50 +42,26 @@ export function joinKeyspaces(a: KeyspaceCounts, b: KeyspaceCounts): KeyspaceCou
 }
 
 /** Answers with a timestamp after everything that the partition has acknowledged. */
-export const timestampSpec: DataCommand = defineCommand({
-  name: '%TIMESTAMP',
-  group: 'kahuna',
-  since: '0.1.0',
-  summary: 'Timestamp of one partition; internal',
-  complexity: 'O(1)',
-  flags: ['readonly', 'fast'],
-  args: [],
-  arity: -1,
-  run: (view): Reply => Math.max(view.timestamp, timestampFromMs(view.nowMs)),
-});
+export const timestampSpec = query('%TIMESTAMP', 'kahuna', 'Timestamp of one partition', (view) =>
+  Math.max(view.timestamp, timestampFromMs(view.nowMs)),
+);
 
 /** An empty read: its answer shows that the leader still leads. */
-export const confirmSpec: DataCommand = defineCommand({
-  name: '%CONFIRM',
-  group: 'server',
-  since: '0.2.0',
-  summary: 'Makes a leader confirm its leadership; internal',
-  complexity: 'O(1)',
-  flags: ['readonly', 'fast'],
-  args: [],
-  arity: -1,
-  run: (): Reply => 1,
-});
+export const confirmSpec = query('%CONFIRM', 'server', 'Makes a leader confirm its leadership', () => 1);
 
 /** Answers with what two partitions must have in common to be merged; `mergeFactsOf` reads the answer. */
-export const mergeFactsSpec: DataCommand = defineCommand({
-  name: '%MERGEFACTS',
-  group: 'kahuna',
-  since: '0.2.0',
-  summary: 'Time, flushes and swaps of one partition; internal',
-  complexity: 'O(1)',
-  flags: ['readonly', 'fast'],
-  args: [],
-  arity: -1,
-  run: (view): Reply => [view.nowMs, Buffer.from(databasesSignature(evaluationOf(view).namespaces.partitionWide))],
-});
+export const mergeFactsSpec = query('%MERGEFACTS', 'kahuna', 'Time, flushes and swaps of one partition', (view) => [
+  view.nowMs,
+  Buffer.from(databasesSignature(evaluationOf(view).namespaces.partitionWide)),
+]);
 
 /** Throws ReplyError if the partition answered with an error. */
 export function mergeFactsOf(reply: Reply): MergeFacts {
-  if (reply instanceof ErrorReply) throw new ReplyError(reply);
-  const [nowMs, databases] = reply as readonly [number, Buffer | string];
+  const [nowMs, databases] = itemsOf(reply) as readonly [number, Buffer | string];
   return { nowMs, databases: databases.toString() };
 }
+
+const TEXTS = [userSpecs, functionSpecs, memberSpecs, settingSpecs, generationSpecs, relationSpecs];
 
 export const internalSpecs: readonly DataCommand[] = [
   mergeFactsSpec,
@@ -98,18 +70,7 @@ export const internalSpecs: readonly DataCommand[] = [
   timestampSpec,
   killSpec,
   ...Object.values(scriptSpecs),
-  userSpecs.replace,
-  userSpecs.read,
-  functionSpecs.replace,
-  functionSpecs.read,
-  memberSpecs.replace,
-  memberSpecs.read,
-  settingSpecs.replace,
-  settingSpecs.read,
-  generationSpecs.replace,
-  generationSpecs.read,
-  relationSpecs.replace,
-  relationSpecs.read,
+  ...TEXTS.flatMap(({ replace, read }) => [replace, read]),
   backupPageSpec,
   backupChangesSpec,
   backupLoadSpec,

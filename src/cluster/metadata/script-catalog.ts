@@ -18,6 +18,8 @@ import { ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PagedString, toBytes } from '../../values/string.ts';
 import type { StringValue, Value } from '../../values/value.ts';
 import type { ScriptCatalog, ScriptCatalogReport } from '../api.ts';
+import { itemsOf } from '../internal-replies.ts';
+import type { TextGroup } from './shared-text.ts';
 
 const SCRIPTS_FULL = new ErrorReply(
   'OOM the cluster has reached its limit of stored scripts; SCRIPT FLUSH removes them',
@@ -86,11 +88,7 @@ function asString(value: Value): StringValue {
 }
 
 /** The metadata group, as the catalogue uses it. */
-export interface MetadataGroup {
-  /** Runs an internal command at its leader. */
-  call(command: DataCommand, args: readonly Buffer[]): Promise<{ readonly reply: Reply; readonly index: LogIndex }>;
-  /** Resolves when every connected node has applied the index. */
-  appliedEverywhere(index: LogIndex): Promise<void>;
+export interface MetadataGroup extends Omit<TextGroup, 'timers'> {
   /** The state of the group on this node; undefined if it has no replica. */
   state(): Pick<PartitionState, 'flushedAt' | 'keyCounts'> | undefined;
 }
@@ -210,8 +208,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     args: readonly Buffer[],
   ): Promise<{ readonly replies: readonly Reply[]; readonly index: LogIndex }> {
     const { reply, index } = await this.#group.call(command, args);
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    return { replies: Array.isArray(reply) ? (reply as readonly Reply[]) : [], index };
+    return { replies: itemsOf(reply), index };
   }
 
   #remember(sha: string, body: Buffer): Buffer {

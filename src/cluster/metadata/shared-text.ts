@@ -15,10 +15,11 @@ import { defineCommand } from '../../commands/framework/define.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { RecordReader } from '../../partition/records/record-reader.ts';
-import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { TextCatalog } from '../api.ts';
+import { mustSucceed } from '../internal-replies.ts';
 
 /** Scripts are in namespace 0. Holds (cluster/holds.ts) are in this one, too. */
 const NAMESPACE = 1;
@@ -229,8 +230,8 @@ export class SharedText implements TextCatalog {
     const bytes = Buffer.from(text, 'latin1');
     const pieces: Buffer[] = [];
     for (let at = 0; at < bytes.length; at += PIECE) pieces.push(bytes.subarray(at, at + PIECE));
-    const { reply, index } = await this.#ask(this.#specs.replace, [Buffer.from(String(revision)), ...pieces]);
-    if (reply !== 1) {
+    const { reply, index } = await this.#group.call(this.#specs.replace, [Buffer.from(String(revision)), ...pieces]);
+    if (mustSucceed(reply) !== 1) {
       await this.#refresh();
       return false;
     }
@@ -240,7 +241,8 @@ export class SharedText implements TextCatalog {
   }
 
   async #refresh(): Promise<void> {
-    const { reply } = await this.#ask(this.#specs.read, [Buffer.from(String(this.#revision))]);
+    const { reply } = await this.#group.call(this.#specs.read, [Buffer.from(String(this.#revision))]);
+    mustSucceed(reply);
     assert(Array.isArray(reply), 'a shared text comes as a list');
     const [revision, ...pieces] = reply as readonly Reply[];
     this.#adopt(Number(revision), pieces.map(textOf).join(''));
@@ -251,14 +253,5 @@ export class SharedText implements TextCatalog {
     this.#revision = revision;
     this.#text = text;
     this.onChange();
-  }
-
-  async #ask(
-    command: DataCommand,
-    args: readonly Buffer[],
-  ): Promise<{ readonly reply: Reply; readonly index: LogIndex }> {
-    const answer = await this.#group.call(command, args);
-    if (answer.reply instanceof ErrorReply) throw new ReplyError(answer.reply);
-    return answer;
   }
 }

@@ -1,6 +1,6 @@
 /** Creates the components of a node that change the topology of the cluster (rebalancing/). */
 import type { GroupId, NodeId } from '../../base/ids.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { mustSucceed } from '../internal-replies.ts';
 import type { Members } from '../members/members.ts';
 import { confirmSpec, mergeFactsOf, mergeFactsSpec } from '../metadata/internal-specs.ts';
 import { Balancer } from '../rebalancing/balancer.ts';
@@ -53,8 +53,7 @@ export function createRebalancingComponents(
     mustKeepMembers: () => components.order.isActive && topology.groups.some((group) => host.leaderOf(group) === 0),
     termOf: (group) => routes.route(group).term,
     read: async (group) => {
-      const reply = await components.calls.call(group, confirmSpec, []);
-      if (reply instanceof ErrorReply) throw new ReplyError(reply);
+      mustSucceed(await components.calls.call(group, confirmSpec, []));
     },
   });
   const areAllUp = (): boolean => topology.others.every(isUp);

@@ -10,9 +10,9 @@ import { CHANGE_CURSOR, changeCursorAt, type Interval } from '../../partition/re
 import { BACKUP_CURSOR, BACKUP_PAGE } from '../../partition/records/backup/cursor.ts';
 import { KEYS_AT } from '../../partition/records/past/as-of-codec.ts';
 import { fail, mustNotBeFuture, INVALID_CURSOR } from '../../resp/errors.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { Backups } from '../api.ts';
+import { mustSucceed } from '../internal-replies.ts';
 import { timestampSpec } from '../metadata/internal-specs.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { GroupCalls } from './group-calls.ts';
@@ -31,10 +31,10 @@ export class BackupRequests implements Backups {
   }
 
   async timestamp(): Promise<Timestamp> {
-    const ofMetadata = answered(await this.#calls.call(METADATA_GROUP, timestampSpec, []));
+    const ofMetadata = mustSucceed(await this.#calls.call(METADATA_GROUP, timestampSpec, []));
     const at = Math.max(Number(ofMetadata), await this.#calls.latestTimestamp());
     await this.#calls.pass(at);
-    answered(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encode(KEYS_AT, { at, keys: [] })]));
+    mustSucceed(await this.#calls.call(METADATA_GROUP, keysAtSpec, [encode(KEYS_AT, { at, keys: [] })]));
     return at;
   }
 
@@ -56,7 +56,7 @@ export class BackupRequests implements Backups {
 
   /** See backupLoadSpec. Keeps `entries`. Rejects with ReplyError. */
   async load(group: GroupId, entries: Buffer): Promise<void> {
-    answered(await this.#calls.call(group, backupLoadSpec, [entries]));
+    mustSucceed(await this.#calls.call(group, backupLoadSpec, [entries]));
   }
 
   /** Reading a future timestamp would push the clock of a partition there. */
@@ -82,8 +82,4 @@ function cursorOf<T>(text: string, schema: Schema<T>): T {
     if (error instanceof KahunaError) return fail(INVALID_CURSOR);
     throw error;
   }
-}
-
-function answered(reply: Reply): Reply {
-  return reply instanceof ErrorReply ? fail(reply) : reply;
 }

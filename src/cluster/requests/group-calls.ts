@@ -24,9 +24,10 @@ import {
   type RevisionValues,
 } from '../../partition/records/past/past-changes-codec.ts';
 import { NOT_BUSY } from '../../resp/errors.ts';
-import { ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
+import { mustSucceed } from '../internal-replies.ts';
 import { WriteMark } from '../work.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, timestampSpec } from '../metadata/internal-specs.ts';
 import type { LiveTopology } from '../topology.ts';
@@ -87,7 +88,7 @@ export class GroupCalls {
     const all = this.#host.topology.groups;
     const groups = options.groups ?? all;
     const replies = await Promise.all(groups.map((group) => this.call(group, command, args, options)));
-    for (const reply of replies) if (reply instanceof ErrorReply) throw new ReplyError(reply);
+    for (const reply of replies) mustSucceed(reply);
     // The partition that was split off must answer, too.
     return options.groups === undefined && all !== this.#host.topology.groups
       ? this.#each(command, args, options)
@@ -126,9 +127,7 @@ export class GroupCalls {
 
   /** See closeSpec. */
   async close(group: GroupId, at: Timestamp): Promise<Timestamp> {
-    const reply = await this.call(group, closeSpec, [encode(closeSpec.request, at)]);
-    if (reply instanceof ErrorReply) throw new ReplyError(reply);
-    return Number(reply);
+    return Number(mustSucceed(await this.call(group, closeSpec, [encode(closeSpec.request, at)])));
   }
 
   /** The answer to a step, which has the layout `answer`. Rejects with ReplyError. */
