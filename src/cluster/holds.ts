@@ -124,23 +124,23 @@ function otherThan(present: Hold | undefined, expiresAtMs: number): number {
 const renewSpec = spec('%HOLD-RENEW', 'write', (view, args) => {
   const id = numberOf(args);
   const expiresAtMs = view.nowMs + numberOf(args);
-  const holds = liveHolds(view);
-  const present = holds.find((one) => one.id === id);
-  if (present === undefined) return NO_HOLD;
-  const changed = { ...present, expiresAtMs: otherThan(present, expiresAtMs) };
-  return store(view, [...holds.filter((one) => one !== present), changed], changed);
+  return update(view, id, (present) => ({ ...present, expiresAtMs: otherThan(present, expiresAtMs) }));
 });
 
 /** A hold of the present begins when all partitions keep it. Arguments: id, timestamp. */
 const moveSpec = spec('%HOLD-MOVE', 'write', (view, args) => {
   const id = numberOf(args);
   const at = numberOf(args);
+  return update(view, id, (present) => ({ ...present, at }));
+});
+
+function update(view: View, id: number, change: (present: Hold) => Hold): Reply {
   const holds = liveHolds(view);
   const present = holds.find((one) => one.id === id);
   if (present === undefined) return NO_HOLD;
-  const changed = { ...present, at };
+  const changed = change(present);
   return store(view, [...holds.filter((one) => one !== present), changed], changed);
-});
+}
 
 /** Arguments: id; optionally the end of its lease in ms, to release it only if it was not renewed since. */
 const releaseSpec = spec('%HOLD-RELEASE', 'write', (view, args) => {
@@ -240,13 +240,13 @@ export interface HoldsHost {
   readonly reader: RecordReader;
 }
 
+type Held = Pick<Changed, 'revision' | 'floor'>;
+type WantedHold = { readonly at: Timestamp; readonly leaseMs: number };
+
 /** The operations of KAHUNA.HOLD. All reject with ReplyError. */
 export interface HoldsApi {
   /** `at` 0 = now. Resolves when the hold is in effect everywhere. */
-  acquire(
-    holder: string,
-    wanted: { readonly at: Timestamp; readonly leaseMs: number },
-  ): Promise<{ readonly id: number; readonly at: Timestamp }>;
+  acquire(holder: string, wanted: WantedHold): Promise<{ readonly id: number; readonly at: Timestamp }>;
   /** False if the hold does not exist. */
   renew(id: number, leaseMs: number): Promise<boolean>;
   release(id: number): Promise<boolean>;
@@ -266,10 +266,7 @@ export class Holds implements HoldsApi {
     this.#host = host;
   }
 
-  async acquire(
-    holder: string,
-    { at, leaseMs }: { readonly at: Timestamp; readonly leaseMs: number },
-  ): Promise<{ readonly id: number; readonly at: Timestamp }> {
+  async acquire(holder: string, { at, leaseMs }: WantedHold): ReturnType<HoldsApi['acquire']> {
     const wanted = at === 0 ? await this.#host.calls.latestTimestamp() : at;
     const args = [Buffer.from(holder, 'latin1'), numeral(wanted), numeral(leaseMs)];
     const acquired = await this.#change(acquireSpec, args);
@@ -346,7 +343,7 @@ export class Holds implements HoldsApi {
 
   async #tell(
     group: GroupId,
-    { revision, floor }: { readonly revision: Timestamp; readonly floor: Timestamp },
+    { revision, floor }: Held,
     deadlineMs = this.#host.calls.newDeadlineMs(),
   ): Promise<Timestamp> {
     const args = [numeral(revision), numeral(floor), numeral(this.#host.retentionMs())];
@@ -383,11 +380,7 @@ export class Holds implements HoldsApi {
     );
   }
 
-  async #bringUpToDate(
-    isOver: boolean,
-    untold: readonly GroupId[],
-    held: { readonly revision: Timestamp; readonly floor: Timestamp },
-  ): Promise<void> {
+  async #bringUpToDate(isOver: boolean, untold: readonly GroupId[], held: Held): Promise<void> {
     if (isOver) await this.#change(expireSpec, []);
     await Promise.all(
       untold.map(async (group) => {
