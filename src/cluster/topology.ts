@@ -377,6 +377,15 @@ function hexOf(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
 
+/** True if both lists name the same nodes, in any order. */
+export function areSame(some: readonly NodeId[], others: readonly NodeId[]): boolean {
+  return some.length === others.length && some.every((id) => others.includes(id));
+}
+
+export function isMajority(voters: readonly NodeId[], counts: (node: NodeId) => boolean): boolean {
+  return voters.filter(counts).length * 2 > voters.length;
+}
+
 /** The ephemeral class is placed on the nodes of the first partition, so it follows moves, drains and repairs. */
 export function ephemeralVoters({ partitions }: Pick<LiveTopology, 'partitions'>): readonly NodeId[] {
   return partitions[0]?.replicas ?? [];

@@ -21,8 +21,8 @@ import { EphemeralReplica, type EphemeralReplicaHost } from './ephemeral-replica
 import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
 import { GenerationChange, type GenerationChangeHost } from './generation-change.ts';
-import { areSame, nextVoterStep } from './voter-steps.ts';
-import { ephemeralVoters } from '../topology.ts';
+import { nextVoterStep } from './voter-steps.ts';
+import { areSame, ephemeralVoters } from '../topology.ts';
 
 const EPHEMERAL_OFF = new ErrorReply("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
 

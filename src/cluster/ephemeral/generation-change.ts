@@ -9,7 +9,7 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import type { CurrentSettings } from '../../config/live.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { Route } from '../route.ts';
-import { ephemeralVoters, type LiveTopology } from '../topology.ts';
+import { ephemeralVoters, isMajority, type LiveTopology } from '../topology.ts';
 import type { VoterProbe } from './voter-probe.ts';
 import {
   blockEveryMajority,
@@ -17,7 +17,6 @@ import {
   following,
   type Generation,
   holdersOf,
-  isMajority,
   verdictOn,
 } from './generation.ts';
 

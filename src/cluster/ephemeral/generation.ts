@@ -19,6 +19,7 @@
  *   generation.
  */
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
+import { isMajority } from '../topology.ts';
 
 export interface Generation {
   /** From 1; 0 = the class was never used. */
@@ -122,10 +123,6 @@ export function verdictOn(
   if (blockEveryMajority(empty, generation)) return 'lost';
   const canElect = voterSetsOf(generation).every((set) => isMajority(set, (id) => sound.includes(id)));
   return empty.length > 0 && !canElect && blockEveryMajority([...sound, ...empty], generation) ? 'waiting' : 'alive';
-}
-
-export function isMajority(voters: readonly NodeId[], counts: (node: NodeId) => boolean): boolean {
-  return voters.filter(counts).length * 2 > voters.length;
 }
 
 function voterSetsOf({ voters, nextVoters }: Generation): readonly (readonly NodeId[])[] {

@@ -5,6 +5,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { ConfChange } from '../../raft/types.ts';
 import { changing, type GroupNow, nextStep, type Step } from '../rebalancing/replica-reconciler.ts';
+import { areSame } from '../topology.ts';
 import type { Generation } from './generation.ts';
 
 /** The leader's next step, while no change is under way in its log; null if nothing is possible or needed now. */
@@ -35,8 +36,4 @@ export function nextVoterStep(
 function votersAfter(voters: readonly NodeId[], { changes }: ConfChange): readonly NodeId[] {
   const added = changes.filter(({ kind }) => kind === 'addVoter').map(({ node }) => node);
   return [...voters, ...added].filter((id) => !changes.some(({ kind, node }) => kind === 'remove' && node === id));
-}
-
-export function areSame(some: readonly NodeId[], others: readonly NodeId[]): boolean {
-  return some.length === others.length && some.every((id) => others.includes(id));
 }

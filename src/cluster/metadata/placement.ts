@@ -6,7 +6,7 @@
  * only then does the node delete its replica (node/replica-removal.ts).
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
-import type { MemberList } from '../topology.ts';
+import { areSame, isMajority, type MemberList } from '../topology.ts';
 
 /** As many as the setting `replication-factor` allows. */
 export const FACTOR_MAX = 9;
@@ -61,8 +61,7 @@ export function neighboursOf(list: MemberList, node: NodeId, nodes: readonly Nod
 export function withReplicas(list: MemberList, replicas: MemberList['replicas']): MemberList {
   const moves = { ...list.moves };
   replicas.forEach((wanted, i) => {
-    const before = wantedOf(list, i + 1);
-    if (before.length === wanted.length && before.every((id) => wanted.includes(id))) return;
+    if (areSame(wantedOf(list, i + 1), wanted)) return;
     moves[i + 1] = holdersOf(list, i + 1).filter((id) => !wanted.includes(id));
   });
   return { ...list, replicas, moves };
@@ -148,7 +147,7 @@ export function missingMajority(before: MemberList, list: MemberList, isUp: IsUp
     (ids, i) =>
       wantedOf(before, i + 1).length > 0 && (!isMoving(before, i + 1) || ids.join() !== wantedOf(before, i + 1).join()),
   );
-  const weak = [staying, ...groups].find((nodes) => nodes.filter(isUp).length * 2 <= nodes.length);
+  const weak = [staying, ...groups].find((nodes) => !isMajority(nodes, isUp));
   if (weak === undefined) return null;
   return `only ${weak.filter(isUp).length} of the ${weak.length} nodes that would be left are connected`;
 }

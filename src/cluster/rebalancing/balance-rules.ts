@@ -20,7 +20,7 @@ import {
   withMove,
   withReplicas,
 } from '../metadata/placement.ts';
-import type { MemberList } from '../topology.ts';
+import { isMajority, type MemberList } from '../topology.ts';
 import type { Load } from './load-metrics.ts';
 import { firstByRank, type ZoneRank } from '../leader-zones.ts';
 import { mustExist } from '../../base/assert.ts';
@@ -70,7 +70,7 @@ export function nextRepair(situation: Situation): BalanceStep | null {
     const from = wanted.find(isLost);
     // Without a majority the group cannot change its members. One that moves may have its majority among the old
     // replicas.
-    if (from === undefined || (!isMoving(list, partition) && wanted.filter(isUp).length * 2 <= wanted.length)) continue;
+    if (from === undefined || (!isMoving(list, partition) && !isMajority(wanted, isUp))) continue;
     const to = bestPlacement(situation, { partition, from });
     if (to !== undefined)
       return {

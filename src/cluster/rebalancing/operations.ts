@@ -27,7 +27,7 @@ import {
 } from '../metadata/placement.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
 import type { BalancePlan, RebalancingApi, Placement } from '../rebalancing-api.ts';
-import type { ListedNode, LiveTopology, MemberList } from '../topology.ts';
+import { isMajority, type ListedNode, type LiveTopology, type MemberList } from '../topology.ts';
 import type { Balancer } from './balancer.ts';
 import type { LoadMetrics } from './load-metrics.ts';
 import type { Splits } from './splits.ts';
@@ -187,9 +187,7 @@ export class Operations implements RebalancingApi {
       const missing = missingMajority(list, next, isUp);
       if (missing !== null) throw new ReplyError(noQuorum(`${missing}; nothing was changed`));
       // Such a group cannot hand its data to anybody.
-      const stuck = partitionsOf(list).find(
-        (id) => leaderOf(id) === 0 && wantedOf(list, id).filter(isUp).length * 2 <= wantedOf(list, id).length,
-      );
+      const stuck = partitionsOf(list).find((id) => leaderOf(id) === 0 && !isMajority(wantedOf(list, id), isUp));
       if (stuck !== undefined)
         throw new ReplyError(noQuorum(`partition ${stuck} has no majority; nothing was changed`));
       return next;

@@ -22,7 +22,7 @@ import type { Members } from '../members/members.ts';
 import { withoutLeaving } from '../metadata/member-list.ts';
 import { isHandingOver, type IsUp, type Settled, withSettled } from '../metadata/placement.ts';
 import type { SharedText } from '../metadata/shared-text.ts';
-import type { LiveTopology, MemberList } from '../topology.ts';
+import { isMajority, type LiveTopology, type MemberList } from '../topology.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 
 /** Time between two checks while a group does not match the list, in ms. */
@@ -85,8 +85,8 @@ export function nextStep(now: GroupNow, wanted: readonly NodeId[]): Step | null 
   }
   // The voters that are left must be able to make progress.
   const left = wanted.filter((id) => voters.includes(id) || ready.includes(id));
-  const soundCount = left.filter((id) => id === node || sound.some((one) => one.id === id)).length;
-  return soundCount * 2 > left.length ? changing([...added, ...removed]) : null;
+  const isSound = (id: NodeId): boolean => id === node || sound.some((one) => one.id === id);
+  return isMajority(left, isSound) ? changing([...added, ...removed]) : null;
 }
 
 export function changing(changes: ConfChange['changes']): Step {
