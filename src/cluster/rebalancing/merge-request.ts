@@ -2,12 +2,11 @@
 import type { GroupId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { type MergeFacts, obstacleTo } from '../../partition/replica/freezing.ts';
-import { genericError, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
 import type { Members } from '../members/members.ts';
 import { hasNumbersToMerge, NUMBERS_MAX, withMerging } from '../metadata/merge-list.ts';
 import { factorOf, isMoving } from '../metadata/placement.ts';
 import type { ListedMerge, LiveTopology } from '../topology.ts';
+import { postpone, refuse } from './refusals.ts';
 
 export interface MergeRequestHost {
   readonly clock: Clock;
@@ -24,7 +23,7 @@ export async function requestMerge(
   [staying, other]: readonly [GroupId, GroupId],
 ): Promise<void> {
   const { clock, topology, members, areAllUp, factsOf } = host;
-  if (!areAllUp()) throw new ReplyError(tryAgain('a member is away'));
+  if (!areAllUp()) postpone('a member is away');
   mustBePair(topology, [staying, other]);
   const askedMs = clock.monotonicMs();
   const facts = await Promise.all([factsOf(staying), factsOf(other)]);
@@ -51,12 +50,4 @@ function mustBePair({ partitions, list }: LiveTopology, ids: readonly [GroupId, 
   const moving = ids.find((id) => isMoving(list, id));
   if (moving !== undefined) postpone(`partition ${moving} is moving`);
   return { left: left.id, right: right.id };
-}
-
-function refuse(reason: string): never {
-  throw new ReplyError(genericError(reason));
-}
-
-function postpone(reason: string): never {
-  throw new ReplyError(tryAgain(reason));
 }

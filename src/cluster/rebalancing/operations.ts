@@ -7,8 +7,8 @@
 import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
-import { genericError, tryAgain } from '../../resp/errors.ts';
-import { ErrorReply, ReplyError } from '../../resp/reply.ts';
+import { fail } from '../../resp/errors.ts';
+import { ErrorReply } from '../../resp/reply.ts';
 import type { Members } from '../members/members.ts';
 import { withLeader, withState } from '../metadata/member-list.ts';
 import {
@@ -30,6 +30,7 @@ import type { BalancePlan, RebalancingApi, Placement } from '../rebalancing-api.
 import { isMajority, type ListedNode, type LiveTopology, type MemberList } from '../topology.ts';
 import type { Balancer } from './balancer.ts';
 import type { LoadMetrics } from './load-metrics.ts';
+import { postpone, refuse } from './refusals.ts';
 import type { Splits } from './splits.ts';
 
 /** The cluster would lose its quorum through the change. */
@@ -65,8 +66,7 @@ export class Operations implements RebalancingApi {
     return this.#place((list) => {
       const { id, state } = mustFind(list, name);
       if (state === 'leaving') return null;
-      if (list.nodes.some((node) => node.state === 'leaving'))
-        throw new ReplyError(tryAgain('another member is leaving'));
+      if (list.nodes.some((node) => node.state === 'leaving')) postpone('another member is leaving');
       if (list.nodes.length === 1) refuse('the last member cannot leave');
       if (activeNodes(list).every((other) => other === id)) refuse('no other member is active');
       return withState(list, { id, state: 'leaving' }, this.#host.isUp);
@@ -97,7 +97,7 @@ export class Operations implements RebalancingApi {
         (one) => isMoving(list, one) && holdersOf(list, one).includes(id) && leaderOf(one) === 0,
       );
       if (needing !== undefined)
-        throw new ReplyError(noQuorum(`partition ${needing} is moving and has no leader; nothing was changed`));
+        fail(noQuorum(`partition ${needing} is moving and has no leader; nothing was changed`));
       return withState(list, { id, state: 'replacing' }, isUp);
     });
   }
@@ -145,7 +145,7 @@ export class Operations implements RebalancingApi {
     });
     while (leaderOf(partition) !== chosen) {
       if (clock.monotonicMs() >= deadlineMs)
-        throw new ReplyError(tryAgain(`${name} does not lead partition ${partition} yet; it will as soon as it can`));
+        postpone(`${name} does not lead partition ${partition} yet; it will as soon as it can`);
       await sleep({ timers }, LOOK_MS);
     }
   }
@@ -185,11 +185,10 @@ export class Operations implements RebalancingApi {
       const next = change(list);
       if (next === null) return null;
       const missing = missingMajority(list, next, isUp);
-      if (missing !== null) throw new ReplyError(noQuorum(`${missing}; nothing was changed`));
+      if (missing !== null) fail(noQuorum(`${missing}; nothing was changed`));
       // Such a group cannot hand its data to anybody.
       const stuck = partitionsOf(list).find((id) => leaderOf(id) === 0 && !isMajority(wantedOf(list, id), isUp));
-      if (stuck !== undefined)
-        throw new ReplyError(noQuorum(`partition ${stuck} has no majority; nothing was changed`));
+      if (stuck !== undefined) fail(noQuorum(`partition ${stuck} has no majority; nothing was changed`));
       return next;
     });
   }
@@ -209,10 +208,6 @@ function stateOf(list: MemberList, partition: GroupId): Placement['state'] {
   if (list.splitting?.from === partition) return 'splitting';
   if (list.merging?.left === partition || list.merging?.right === partition) return 'merging';
   return isMoving(list, partition) ? 'moving' : 'steady';
-}
-
-function refuse(reason: string): never {
-  throw new ReplyError(genericError(reason));
 }
 
 function mustFind({ nodes }: MemberList, name: string): ListedNode {

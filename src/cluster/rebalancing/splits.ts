@@ -17,13 +17,12 @@ import type { Clock, Timers } from '../../base/platform.ts';
 import { isDamage } from '../../partition/damage.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { splitPartition } from '../../partition/replica/splitting.ts';
-import { genericError, tryAgain } from '../../resp/errors.ts';
-import { ReplyError } from '../../resp/reply.ts';
 import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
 import type { ListedSplit, LiveTopology, MemberList } from '../topology.ts';
 import type { Members } from '../members/members.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
 import { electFirstLeader } from './first-election.ts';
+import { postpone, refuse } from './refusals.ts';
 
 /** Time between two attempts to split a partition, in ms. */
 const AGAIN_MS = 1_000;
@@ -66,22 +65,18 @@ export class Splits {
   /** Resolves when the split is decided. `at`: null = in the middle. Rejects with ReplyError. */
   async begin(group: GroupId, at: Slot | null): Promise<void> {
     const { topology, members, areAllUp } = this.#host;
-    if (!areAllUp()) throw new ReplyError(tryAgain('a member is away'));
+    if (!areAllUp()) postpone('a member is away');
     await members.change((list) => {
       const partition = topology.partitions.find(({ id }) => id === group);
-      if (partition === undefined) throw new ReplyError(genericError(`there is no partition ${group}`));
+      if (partition === undefined) refuse(`there is no partition ${group}`);
       const { firstSlot, lastSlot } = partition;
       const first = at ?? Math.ceil((firstSlot + lastSlot) / 2);
       if (first <= firstSlot || first > lastSlot)
-        throw new ReplyError(
-          genericError(`partition ${group} has slots ${firstSlot} to ${lastSlot}, and cannot be split there`),
-        );
-      if (topology.partitions.length >= PARTITIONS_MAX)
-        throw new ReplyError(genericError(`a cluster has at most ${PARTITIONS_MAX} partitions`));
-      if (list.splitting !== undefined)
-        throw new ReplyError(tryAgain(`partition ${list.splitting.from} is being split`));
+        refuse(`partition ${group} has slots ${firstSlot} to ${lastSlot}, and cannot be split there`);
+      if (topology.partitions.length >= PARTITIONS_MAX) refuse(`a cluster has at most ${PARTITIONS_MAX} partitions`);
+      if (list.splitting !== undefined) postpone(`partition ${list.splitting.from} is being split`);
       if (list.merging !== undefined)
-        throw new ReplyError(tryAgain(`partitions ${list.merging.left} and ${list.merging.right} are being merged`));
+        postpone(`partitions ${list.merging.left} and ${list.merging.right} are being merged`);
       return { ...list, splitting: { from: group, at: first, to: list.replicas.length + 1 } };
     });
   }
