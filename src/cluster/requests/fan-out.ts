@@ -12,8 +12,9 @@ import { slotToAsk } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
-import { decodedReply } from './decoded-reply.ts';
-import { cursorOf, readScanPage } from './scan-pages.ts';
+import { askPartition, cursorOf, readScanPage } from './scan-pages.ts';
+
+type Join = Extract<AllKeys, { kind: 'joined' }>['join'];
 
 export interface FanOutHost {
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;
@@ -49,8 +50,7 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   const { allKeys } = call.command;
   if (allKeys === null) return false;
   if (allKeys.kind === 'changed') host.transactions.submit(work);
-  else if (allKeys.kind === 'joined')
-    host.transactions.runInOrder(work, () => new Promise((resolve) => askAll(work, allKeys, host, resolve)));
+  else if (allKeys.kind === 'joined') host.transactions.runInOrder(work, () => askAll(work, call, allKeys.join, host));
   else {
     const partitions = allKeys.isPerMaster === true ? (work.partitions ?? null) : null;
     host.transactions.runInOrder(work, () =>
@@ -60,41 +60,16 @@ export function fanOut(work: Work, host: FanOutHost): boolean {
   return true;
 }
 
-function askAll(
-  work: Work,
-  allKeys: Extract<AllKeys, { kind: 'joined' }>,
-  host: FanOutHost,
-  done: (reply: Reply) => void,
-): void {
-  const { join } = allKeys;
-  const { topology, router } = host;
+async function askAll(work: Work, call: Call, join: Join, host: FanOutHost): Promise<Reply> {
+  const { topology } = host;
   const present = topology.groups;
   const groups = work.partitions?.map(({ firstSlot }) => topology.groupOfSlot(firstSlot));
   const asked = present.filter((group) => groups?.includes(group) ?? true);
-  const replies: Reply[] = [];
-  let left = asked.length;
-  if (left === 0) done(join([], host.random));
-  asked.forEach((group, i) => {
-    router.submitToGroup(group, {
-      call: work.call,
-      transaction: null,
-      isPart: true,
-      protocol: work.protocol,
-      isNoTouch: work.isNoTouch,
-      deadlineMs: work.deadlineMs,
-      mark: work.mark,
-      complete(reply) {
-        replies[i] = decodedReply(reply);
-        left--;
-        if (left > 0) return;
-        // The answer of a partition may lack the keys that it has given up, and two that were merged may return the
-        // same key.
-        if (present !== topology.groups && (groups?.some((one) => !topology.groups.includes(one)) ?? true))
-          askAll(work, allKeys, host, done);
-        else done(replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random));
-      },
-    });
-  });
+  const replies = await Promise.all(asked.map((group) => askPartition(group, call, work, host)));
+  // The answer of a partition may lack the keys that it has given up, and two that were merged may return the same key.
+  if (present !== topology.groups && (groups?.some((one) => !topology.groups.includes(one)) ?? true))
+    return askAll(work, call, join, host);
+  return replies.find((one) => one instanceof ErrorReply) ?? join(replies, host.random);
 }
 
 function fanOutTransaction(work: Work, host: FanOutHost): boolean {

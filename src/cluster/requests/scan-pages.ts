@@ -39,7 +39,12 @@ export async function readScanPage(request: PageRequest, host: PagesHost): Promi
   let keys: readonly Reply[] = [];
   for (let askedCount = 1; ; askedCount++) {
     const group = host.topology.groupOfSlot(slotToAsk(cursor));
-    const reply = await ask(group, { command: call.command, database: call.database, argv }, request.work, host);
+    const reply = await askPartition(
+      group,
+      { command: call.command, database: call.database, argv },
+      request.work,
+      host,
+    );
     // If a later partition fails, the client keeps its progress, and meets the error with its next call.
     if (!isPage(reply)) return askedCount === 1 ? reply : [String(cursor), keys];
     keys = keys.concat(reply[1]);
@@ -69,7 +74,8 @@ function within(cursor: bigint, partitions: PageRequest['partitions']): bigint |
   return slot < next.firstSlot ? cursorAtSlot(next.firstSlot) : cursor;
 }
 
-function ask(group: GroupId, call: Call, work: Work, { router }: PagesHost): Promise<Reply> {
+/** Sends a part of the work, in the order of its session. */
+export function askPartition(group: GroupId, call: Call, work: Work, { router }: PagesHost): Promise<Reply> {
   const { protocol, isNoTouch, deadlineMs, mark } = work;
   return new Promise((resolve) => {
     const complete = (reply: Reply): void => resolve(decodedReply(reply));
