@@ -101,7 +101,7 @@ class World {
     for (const node of [this.node(id), ...this.nodes.values()]) {
       if (node.link.down.size > 0 && node !== this.node(id)) continue;
       Object.assign(node.routes.get(group) ?? assert.fail(), { leader: id, term });
-      node.changes.leaderServes(group);
+      node.changes.subscriptions.leaderServes(group);
     }
   }
 
@@ -250,7 +250,7 @@ describe('committed changes', () => {
     assert.deepEqual(listener.taken(), ['2 lost']);
     assert.equal(world.replica(2, 2).commits.onCommit, null);
     world.mend();
-    world.node(1).changes.leaderServes(2);
+    world.node(1).changes.subscriptions.leaderServes(2);
     world.deliver();
     assert.deepEqual(listener.taken(), ['2 began']);
   });

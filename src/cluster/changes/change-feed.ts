@@ -110,22 +110,12 @@ export class ClusterChangeFeed implements ChangeFeed {
   ): Promise<FeedPage | null> {
     const { database, filter } = request;
     const found = this.#past.find({ database, filter, after, upTo: log.closed });
-    if (await this.#isLate(found, untilMs)) return null;
-    return past(await found, request, after);
-  }
-
-  /** True if the search takes longer than the request waits. */
-  async #isLate(found: Promise<Found>, untilMs: number): Promise<boolean> {
     const { clock, timers } = this.#host;
-    return new Promise((resolve, reject) => {
-      const timer = timers.after(Math.max(0, untilMs - clock.monotonicMs()), () => {
-        resolve(true);
-      });
-      found.then(() => {
-        timer.cancel();
-        resolve(false);
-      }, reject);
+    const inTime = await new Promise<Found | null>((resolve, reject) => {
+      const timer = timers.after(Math.max(0, untilMs - clock.monotonicMs()), () => resolve(null));
+      void found.then(resolve, reject).finally(() => timer.cancel());
     });
+    return inTime === null ? null : past(inTime, request, after);
   }
 
   /** `after`: the revision that the client knows. If the leaders still have all later changes, no search is needed. */
@@ -144,19 +134,16 @@ export class ClusterChangeFeed implements ChangeFeed {
     this.#timer = this.#host.timers.after(afterMs, () => {
       const leftMs = this.#usedMs + IDLE_MS - this.#host.clock.monotonicMs();
       if (leftMs > 0) this.#restLater(leftMs);
-      else this.#rest();
+      else this.close();
     });
   }
 
-  #rest(): void {
+  /** Stops listening, until the next request. */
+  close(): void {
     this.#timer?.cancel();
     this.#detach?.();
     this.#log = null;
     this.#past.clear();
-  }
-
-  close(): void {
-    this.#rest();
   }
 }
 

@@ -50,11 +50,6 @@ export class ClusterChanges {
     });
   }
 
-  /** This node knows which node leads the group and serves. */
-  leaderServes(group: GroupId): void {
-    this.subscriptions.leaderServes(group);
-  }
-
   /** This node does not serve the group any more. */
   ceasedHere(group: GroupId): void {
     this.#source.ended(group);

@@ -67,6 +67,6 @@ export class Serving {
     // First, because the server may want to delay the requests that the router repeats.
     this.#host.discovery.onChange();
     this.#host.router.leaderServes(group, leader, term);
-    this.#host.changes.leaderServes(group);
+    this.#host.changes.subscriptions.leaderServes(group);
   }
 }

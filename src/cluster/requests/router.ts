@@ -22,6 +22,7 @@ import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { clusterDown, PIPELINE_STOPPED, WRONG_PARTITION, tryAgain, uncertain } from '../../resp/errors.ts';
 import { EncodedReply, type Reply } from '../../resp/reply.ts';
+import { asBuffer } from '../../values/string.ts';
 import type { QuickRead, Work } from '../work.ts';
 import { EntryJob, type Route } from '../route.ts';
 import { BlockingJobs, type BlockingHost, type WaitSender } from './blocking-jobs.ts';
@@ -291,7 +292,7 @@ export class Router implements JobOwner {
     if (job.sentTo !== from || job.sentTerm !== answer.term) return;
     route.inflight.delete(answer.counter);
     if (answer.outcome === 'reply') {
-      this.#finish(job, new EncodedReply(isOwned ? bufferOf(answer.reply) : pooledCopy(answer.reply)), answer.index);
+      this.#finish(job, new EncodedReply(isOwned ? asBuffer(answer.reply) : pooledCopy(answer.reply)), answer.index);
       return;
     }
     if (answer.outcome === 'stopped') {
@@ -412,8 +413,4 @@ function resign(replica: Replica): void {
 
 function isWaitingPart(job: EntryJob): boolean {
   return job.work.isPart === true && job.mayBlock && !job.mayWrite;
-}
-
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -22,9 +22,11 @@ export interface LeaderStepsHost extends Pick<Leaders, 'readEach'> {
 }
 
 export class LeaderSteps implements Leaders {
+  readonly readEach: Leaders['readEach'];
   readonly #host: LeaderStepsHost;
 
   constructor(host: LeaderStepsHost) {
+    this.readEach = host.readEach;
     this.#host = host;
   }
 
@@ -72,15 +74,6 @@ export class LeaderSteps implements Leaders {
     return new Promise<Reply>((resolve) => {
       this.#submitStep(step, { group, payload }, options, resolve);
     });
-  }
-
-  readEach(
-    command: DataCommand,
-    parts: readonly PartitionStep[],
-    deadlineMs: number,
-    take: (position: number, reply: Reply) => void,
-  ): Promise<void> {
-    return this.#host.readEach(command, parts, deadlineMs, take);
   }
 
   /** Sends the read of one partition as a request of its own. */
