@@ -35,7 +35,7 @@ import { acceptSteps, dialSteps, type HandshakeSide, type HandshakeSteps } from 
 
 export interface ChannelEvents {
   /** Bytes have arrived, perhaps of an incomplete message. */
-  heard(): void;
+  heard?(): void;
   /** The payload is valid during the call only, unless `isOwned`: then it belongs to the receiver. */
   message(kind: number, payload: Buffer, isOwned: boolean): void;
   /** Pieces of a long message have arrived on either side. */
@@ -43,7 +43,7 @@ export interface ChannelEvents {
   /** Called once; nothing follows. */
   closed(error: Error | undefined): void;
   /** Everything written has been sent. */
-  drained(): void;
+  drained?(): void;
 }
 
 /**
@@ -112,7 +112,7 @@ export class Channel {
       },
       onDrain: () => {
         this.#sendPieces();
-        this.#events?.drained();
+        this.#events?.drained?.();
       },
       onClose: (error) => {
         this.#closeTimer?.cancel();
@@ -132,11 +132,6 @@ export class Channel {
   /** A long message of this stream has not been sent completely. */
   isBusy(stream: number): boolean {
     return this.#outgoing?.isBusy(stream) === true;
-  }
-
-  /** Bytes of long messages that are not sent yet. */
-  get queuedBytes(): number {
-    return this.#outgoing?.queuedBytes ?? 0;
   }
 
   /**
@@ -373,7 +368,7 @@ export class Channel {
 
   #receive(chunk: Buffer): void {
     if (this.#isClosed) return;
-    this.#events?.heard();
+    this.#events?.heard?.();
     try {
       this.#reader.push(chunk, this.#take);
       if (this.#pieces.takenBytes - this.#toldBytes >= TAKEN_BYTES_STEP) this.#tellTaken();

@@ -23,7 +23,6 @@ import { OutgoingMessage, type Piece } from './pieces.ts';
 interface Waiting {
   readonly kind: number;
   readonly slices: readonly Uint8Array[];
-  readonly bytes: number;
 }
 
 interface OrderedStream {
@@ -40,7 +39,6 @@ export class Outgoing {
   readonly #byId = new Map<number, OrderedStream>();
   #number = 0;
   #openCount = 0;
-  #queuedBytes = 0;
   #sentBytes = 0;
   #takenBytes = 0;
   #window = WINDOW_BYTES_FIRST;
@@ -49,11 +47,6 @@ export class Outgoing {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-  }
-
-  /** Bytes of messages that are not sent yet. */
-  get queuedBytes(): number {
-    return this.#queuedBytes;
   }
 
   get isEmpty(): boolean {
@@ -67,9 +60,7 @@ export class Outgoing {
 
   /** `stream` 0: the message is not ordered relative to any other. */
   add(stream: number, kind: number, slices: readonly Uint8Array[]): void {
-    const bytes = slices.reduce((sum, slice) => sum + slice.length, 0);
-    const message = { kind, slices, bytes };
-    this.#queuedBytes += bytes;
+    const message = { kind, slices };
     const present = this.#byId.get(stream);
     if (present !== undefined) {
       present.waiting.push(message);
@@ -91,7 +82,6 @@ export class Outgoing {
       }
       const message = stream.message ?? this.#open(stream);
       const piece = message.takePiece(before);
-      this.#queuedBytes -= piece.count;
       this.#sentBytes += piece.count;
       this.#probe ??= { bytes: this.#sentBytes, atMs: this.#clock.monotonicMs() };
       this.#rest(stream, message);

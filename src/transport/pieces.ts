@@ -143,10 +143,6 @@ export class PieceReader {
   /** Bytes of messages that have arrived in pieces. */
   takenBytes = 0;
 
-  get openCount(): number {
-    return this.#open.size;
-  }
-
   /**
    * Takes a piece; calls back if the message is complete now. The content belongs to the receiver. `payloadSum`: the
    * checksum of the payload, for which its bytes need not be read again. Throws KahunaError 'PIECE_MALFORMED'.

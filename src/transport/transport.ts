@@ -164,11 +164,6 @@ export class Transport {
     return this.#links.get(to)?.channel?.isBusy(stream) === true;
   }
 
-  /** Bytes of long messages to a node that are not sent yet. */
-  queuedBytes(to: NodeId): number {
-    return this.#links.get(to)?.channel?.queuedBytes ?? 0;
-  }
-
   /**
    * Starts a message to a node; null if there is no link, or if the link is congested and the message may be lost.
    * Write the payload, then call `end`. Messages of one stream arrive in order; a long one of stream 0 may be overtaken
@@ -422,7 +417,6 @@ export class Transport {
         this.#options.events.linkDown(link.peer.node);
         this.#dialLater(link);
       },
-      drained: () => undefined,
     };
     channel.attach(events, () => {
       this.#warnings.forget(`${link.peer.node} `);

@@ -161,7 +161,6 @@ describe('long messages of a link', () => {
     outgoing.taken(8 * PIECE_BYTES);
     assert.deepEqual(leave(outgoing), [5]);
     assert.ok(outgoing.isEmpty && !outgoing.isBusy(7));
-    assert.equal(outgoing.queuedBytes, 0);
   });
 
   it('wait for the other side once a window is under way', () => {

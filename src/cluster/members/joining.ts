@@ -61,8 +61,6 @@ export function serveJoin(
 ): void {
   let toldVersion = 0;
   channel.attach({
-    heard: () => undefined,
-    drained: () => undefined,
     closed: () => undefined,
     message: (kind, payload) => {
       if (kind === PROTOCOL.kind) toldVersion = s.decode(PROTOCOL.schema, payload);
@@ -126,8 +124,6 @@ function answerTo(channel: Channel, request: JoinRequest, { timers }: Platform):
       channel.abandon(new Error(`no answer within ${ANSWER_MS} ms`));
     });
     channel.attach({
-      heard: () => undefined,
-      drained: () => undefined,
       closed: (error) => {
         timer.cancel();
         reject(error ?? new Error('the connection was closed'));
