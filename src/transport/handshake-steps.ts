@@ -1,10 +1,9 @@
 /** What each side of a connection sends and checks during the handshake. handshake.ts defines the messages. */
+import { decode, encode } from '../base/schema.ts';
 import { LINK_KINDS, malformed } from './frames.ts';
 import {
-  decodeChallenge,
-  decodeHello,
-  encodeChallenge,
-  encodeHello,
+  CHALLENGE,
+  HELLO,
   type Hello,
   type Identity,
   isProofValid,
@@ -32,8 +31,8 @@ export function* dialSteps(
 ): HandshakeSteps<Identity & Pick<Hello, 'purpose'>> {
   const { identity, secret, nonce } = side;
   const hello: Hello = { ...identity, purpose, nonce };
-  side.send(LINK_KINDS.hello, encodeHello(hello));
-  const challenge = decodeChallenge(yield* receive('challenge'));
+  side.send(LINK_KINDS.hello, encode(HELLO, hello));
+  const challenge = decode(CHALLENGE, yield* receive('challenge'));
   checkIdentity(identity, challenge, node, purpose);
   const parts = { hello, acceptor: challenge, nonce: challenge.nonce };
   checkProof(proofOf(secret, 'acceptor', parts), challenge.proof);
@@ -49,11 +48,11 @@ export function* acceptSteps(
   admit: (hello: Hello) => void,
 ): HandshakeSteps<Hello> {
   const { identity, secret, nonce } = side;
-  const hello = decodeHello(yield* receive('hello'));
+  const hello = decode(HELLO, yield* receive('hello'));
   declared(hello);
   checkIdentity(identity, hello, 0, hello.purpose);
   const parts = { hello, acceptor: identity, nonce };
-  side.send(LINK_KINDS.challenge, encodeChallenge({ ...identity, nonce, proof: proofOf(secret, 'acceptor', parts) }));
+  side.send(LINK_KINDS.challenge, encode(CHALLENGE, { ...identity, nonce, proof: proofOf(secret, 'acceptor', parts) }));
   checkProof(proofOf(secret, 'dialler', parts), yield* receive('proof'));
   admit(hello);
   side.send(LINK_KINDS.welcome, new Uint8Array(0));

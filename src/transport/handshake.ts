@@ -13,12 +13,13 @@
  * configuration page says.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
+import { type ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { NodeId } from '../base/ids.ts';
+import * as s from '../base/schema.ts';
 import { refused } from './refusals.ts';
 
 const PROTOCOL_VERSION = 1;
-const NONCE_BYTES = 32;
+export const NONCE_BYTES = 32;
 const PROOF_BYTES = 32;
 const TEXT_BYTES_MAX = 256;
 
@@ -41,45 +42,20 @@ export interface Hello extends Identity {
   readonly nonce: Uint8Array;
 }
 
-export interface Challenge extends Identity {
-  readonly nonce: Uint8Array;
-  readonly proof: Uint8Array;
+const IDENTITY: s.Schema<Identity> = { write: writeIdentity, read: readIdentity };
+const PURPOSE = s.map(s.u8, purposeOf, (purpose) => purpose);
+export const HELLO: s.Schema<Hello> = s.merge(IDENTITY, s.struct({ purpose: PURPOSE, nonce: fixed(NONCE_BYTES) }));
+export const CHALLENGE = s.merge(IDENTITY, s.struct({ nonce: fixed(NONCE_BYTES), proof: fixed(PROOF_BYTES) }));
+
+/** The result has its own memory. */
+function fixed(count: number): s.Schema<Uint8Array> {
+  return { write: (writer, bytes) => writer.bytes(bytes), read: (reader) => Uint8Array.from(reader.bytes(count)) };
 }
 
-export function encodeHello(hello: Hello): Uint8Array {
-  const writer = new ByteWriter(256);
-  writeIdentity(writer, hello);
-  writer.u8(hello.purpose);
-  writer.bytes(hello.nonce);
-  return writer.finish();
-}
-
-export function decodeHello(bytes: Uint8Array): Hello {
-  const reader = new ByteReader(bytes);
-  const identity = readIdentity(reader);
-  const number = reader.u8();
+function purposeOf(number: number): Purpose {
   const purpose = Object.values(PURPOSES).find((known) => known === number);
   if (purpose === undefined) throw refused(`unknown purpose ${number}`);
-  const nonce = reader.bytes(NONCE_BYTES);
-  reader.expectEnd();
-  return { ...identity, purpose, nonce: Uint8Array.from(nonce) };
-}
-
-export function encodeChallenge(challenge: Challenge): Uint8Array {
-  const writer = new ByteWriter(256);
-  writeIdentity(writer, challenge);
-  writer.bytes(challenge.nonce);
-  writer.bytes(challenge.proof);
-  return writer.finish();
-}
-
-export function decodeChallenge(bytes: Uint8Array): Challenge {
-  const reader = new ByteReader(bytes);
-  const identity = readIdentity(reader);
-  const nonce = Uint8Array.from(reader.bytes(NONCE_BYTES));
-  const proof = Uint8Array.from(reader.bytes(PROOF_BYTES));
-  reader.expectEnd();
-  return { ...identity, nonce, proof };
+  return purpose;
 }
 
 /** The proof that `side` knows the secret, for this one handshake. */
@@ -89,7 +65,7 @@ export function proofOf(
   parts: { readonly hello: Hello; readonly acceptor: Identity; readonly nonce: Uint8Array },
 ): Uint8Array {
   const writer = new ByteWriter(512);
-  writer.bytes(encodeHello(parts.hello));
+  HELLO.write(writer, parts.hello);
   writeIdentity(writer, parts.acceptor);
   writer.bytes(parts.nonce);
   return createHmac('sha256', secret).update(`kahuna ${side} `).update(writer.finish()).digest();
@@ -119,5 +95,3 @@ function readIdentity(reader: ByteReader): Identity {
   const bootEpoch = reader.u64();
   return { clusterId, node, bootEpoch };
 }
-
-export { NONCE_BYTES };

@@ -46,7 +46,7 @@ import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';
 import { DATA_FORMAT } from '../../src/storage/data/metadata.ts';
 import { Channel } from '../../src/transport/channel.ts';
 import { FrameReader, LINK_KINDS } from '../../src/transport/frames.ts';
-import { encodeChallenge, encodeHello, PURPOSES } from '../../src/transport/handshake.ts';
+import { CHALLENGE, HELLO, PURPOSES } from '../../src/transport/handshake.ts';
 import { OutgoingMessage } from '../../src/transport/pieces.ts';
 import { REFUSALS, refused } from '../../src/transport/refusals.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
@@ -193,8 +193,8 @@ function replicaExamples(): void {
 function linkExamples(): void {
   const identity = { clusterId: 'cluster', node: 1, bootEpoch: 7 };
   const nonce = Buffer.alloc(32, 1);
-  example('hello', encodeHello({ ...identity, purpose: PURPOSES.link, nonce }));
-  example('challenge', encodeChallenge({ ...identity, nonce, proof: Buffer.alloc(32, 2) }));
+  example('hello', encode(HELLO, { ...identity, purpose: PURPOSES.link, nonce }));
+  example('challenge', encode(CHALLENGE, { ...identity, nonce, proof: Buffer.alloc(32, 2) }));
   const long = new OutgoingMessage(1, { kind: 16, slices: [bytes('longer')] }, 4);
   const pieces = [long.takePiece(0), long.takePiece(0)];
   pieces.forEach(({ head, chunk, tail }, i) => {

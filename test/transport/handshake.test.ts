@@ -6,17 +6,10 @@ import { strict as assert } from 'node:assert';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { crc32 } from '../../src/base/checksum.ts';
 import type { Connection } from '../../src/base/platform.ts';
+import { decode, encode } from '../../src/base/schema.ts';
 import { Channel } from '../../src/transport/channel.ts';
 import { FrameReader, LINK_KINDS } from '../../src/transport/frames.ts';
-import {
-  decodeChallenge,
-  encodeChallenge,
-  encodeHello,
-  type Hello,
-  type Identity,
-  proofOf,
-  PURPOSES,
-} from '../../src/transport/handshake.ts';
+import { CHALLENGE, HELLO, type Hello, type Identity, proofOf, PURPOSES } from '../../src/transport/handshake.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../src/transport/limits.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -185,7 +178,7 @@ describe('handshake', () => {
       const world = new World();
       const [near, far] = await world.connect();
       const accepting = outcome(world, world.channel(far, B).accept());
-      const hello = Buffer.from(encodeHello({ ...A, purpose: PURPOSES.link, nonce: new Uint8Array(32) }));
+      const hello = Buffer.from(encode(HELLO, { ...A, purpose: PURPOSES.link, nonce: new Uint8Array(32) }));
       hello[at] = byte;
       new Impostor(near).say(LINK_KINDS.hello, hello);
       assert.match(await accepting, /HANDSHAKE_REFUSED: (the other node speaks protocol version 9|unknown purpose 77)/);
@@ -218,10 +211,10 @@ describe('handshake', () => {
     const helper = new Impostor(near2);
     void outcome(world, world.channel(far2, A).accept());
     const nonce = impostor.received[0]?.payload.subarray(-32) ?? Buffer.alloc(32);
-    helper.say(LINK_KINDS.hello, encodeHello({ ...B, purpose: PURPOSES.link, nonce }));
+    helper.say(LINK_KINDS.hello, encode(HELLO, { ...B, purpose: PURPOSES.link, nonce }));
     await world.time.settle();
-    const challenge = decodeChallenge(helper.received[0]?.payload ?? Buffer.alloc(0));
-    impostor.say(LINK_KINDS.challenge, encodeChallenge({ ...B, nonce: challenge.nonce, proof: challenge.proof }));
+    const challenge = decode(CHALLENGE, helper.received[0]?.payload ?? Buffer.alloc(0));
+    impostor.say(LINK_KINDS.challenge, encode(CHALLENGE, { ...B, nonce: challenge.nonce, proof: challenge.proof }));
     assert.match(await dialling, SECRETS_DIFFER);
   });
 
@@ -267,11 +260,11 @@ describe('handshake', () => {
       [LINK_KINDS.hello, new Uint8Array(0)],
       [
         LINK_KINDS.hello,
-        Buffer.from(encodeHello({ ...A, purpose: PURPOSES.link, nonce: new Uint8Array(32) })).subarray(0, 30),
+        Buffer.from(encode(HELLO, { ...A, purpose: PURPOSES.link, nonce: new Uint8Array(32) })).subarray(0, 30),
       ],
       [
         LINK_KINDS.hello,
-        encodeHello({ ...A, clusterId: 'x'.repeat(300), purpose: PURPOSES.link, nonce: new Uint8Array(32) }),
+        encode(HELLO, { ...A, clusterId: 'x'.repeat(300), purpose: PURPOSES.link, nonce: new Uint8Array(32) }),
       ],
       [LINK_KINDS.hello, new Uint8Array(5_000)],
       [20, new Uint8Array(10)],
@@ -303,7 +296,7 @@ async function record(world: World): Promise<{ readonly hello: Buffer; readonly 
   const nonce = new Uint8Array(32).fill(3);
   const decoded: Hello = { ...A, purpose: PURPOSES.link, nonce: hello.subarray(-32) };
   const proof = proofOf(SECRET, 'acceptor', { hello: decoded, acceptor: B, nonce });
-  impostor.say(LINK_KINDS.challenge, encodeChallenge({ ...B, nonce, proof }));
+  impostor.say(LINK_KINDS.challenge, encode(CHALLENGE, { ...B, nonce, proof }));
   await world.time.settle();
   return { hello, proof: impostor.received[1]?.payload ?? Buffer.alloc(0) };
 }

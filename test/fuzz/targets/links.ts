@@ -13,7 +13,7 @@ import { decodeMessage } from '../../../src/raft/codec.ts';
 import { draftMessage, isFromLeader } from '../../../src/raft/messages.ts';
 import { MESSAGE_TYPES } from '../../../src/raft/types.ts';
 import { Channel } from '../../../src/transport/channel.ts';
-import { encodeHello, PURPOSES } from '../../../src/transport/handshake.ts';
+import { HELLO, PURPOSES } from '../../../src/transport/handshake.ts';
 import { Transport } from '../../../src/transport/transport.ts';
 import { MemoryNetwork } from '../../doubles/memory-network.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
@@ -69,16 +69,16 @@ const handshake: FuzzTarget = {
   cost: 40,
   about: 'connections without the secret, both ways: never a link, never a message, and closed in time',
   seeds: () => [
-    Buffer.concat([part(1, encodeHello(hello)), part(3, Buffer.alloc(32, 1))]),
+    Buffer.concat([part(1, encode(HELLO, hello)), part(3, Buffer.alloc(32, 1))]),
     Buffer.concat([
-      part(1, encodeHello({ ...hello, purpose: PURPOSES.snapshot })),
+      part(1, encode(HELLO, { ...hello, purpose: PURPOSES.snapshot })),
       part(3, Buffer.alloc(32)),
       part(16, Buffer.alloc(5)),
     ]),
     Buffer.concat([part(2, Buffer.alloc(90, 1)), part(4, Buffer.alloc(0)), part(17, Buffer.alloc(9))]),
     part(RAW, Buffer.from('GET / HTTP/1.1\r\n\r\n')),
   ],
-  words: [encodeHello(hello), Buffer.from([1, 0, 1, 0x63]), Buffer.alloc(32)],
+  words: [encode(HELLO, hello), Buffer.from([1, 0, 1, 0x63]), Buffer.alloc(32)],
   msMax: 3_000,
   open: () => ({
     run: async (input) => {

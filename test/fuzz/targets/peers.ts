@@ -20,13 +20,7 @@ import { decodeConfChange, decodeConfState, encodeConfChange, encodeConfState } 
 import { draftMessage, type MessageDraft } from '../../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../../src/raft/types.ts';
 import { EncodedReply } from '../../../src/resp/reply.ts';
-import {
-  decodeChallenge,
-  decodeHello,
-  encodeChallenge,
-  encodeHello,
-  PURPOSES,
-} from '../../../src/transport/handshake.ts';
+import { CHALLENGE, HELLO, PURPOSES } from '../../../src/transport/handshake.ts';
 import { messageTargets } from './messages.ts';
 import { codecTarget } from './round-trip.ts';
 
@@ -228,13 +222,13 @@ export const peerTargets = [
   codecTarget({
     name: 'hello',
     about: 'the first message of a handshake',
-    seeds: () => [encodeHello(hello), encodeHello({ ...hello, purpose: PURPOSES.snapshot, clusterId: '' })],
-    again: (input) => encodeHello(decodeHello(input)),
+    seeds: () => [encode(HELLO, hello), encode(HELLO, { ...hello, purpose: PURPOSES.snapshot, clusterId: '' })],
+    again: (input) => encode(HELLO, decode(HELLO, input)),
   }),
   codecTarget({
     name: 'challenge',
     about: 'the second message of a handshake',
-    seeds: () => [encodeChallenge({ ...hello, proof: new Uint8Array(32).fill(9) })],
-    again: (input) => encodeChallenge(decodeChallenge(input)),
+    seeds: () => [encode(CHALLENGE, { ...hello, proof: new Uint8Array(32).fill(9) })],
+    again: (input) => encode(CHALLENGE, decode(CHALLENGE, input)),
   }),
 ];
