@@ -4,6 +4,7 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
 import * as s from '../../base/schema.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
+import type { Replica } from '../../partition/replica/replica.ts';
 import { decodeMessage, encodeMessage } from '../../raft/codec.ts';
 import { isDeferrable } from '../../raft/messages.ts';
 import { MESSAGE_TYPES, type Message } from '../../raft/types.ts';
@@ -11,7 +12,6 @@ import type { Transport } from '../../transport/transport.ts';
 import { entryStream } from '../message-streams.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
-import type { EarlyPreVote } from './early-pre-vote.ts';
 
 /** u32 group | message (raft/codec.ts). Only appends use the stream, so that the others overtake long entries. */
 export const RAFT = defineMessage({
@@ -28,13 +28,18 @@ export interface RaftMessagesHost {
   /** For sending, because the engine decides when Raft messages are flushed. */
   readonly transport: Pick<Transport, 'begin' | 'end' | 'isBusy'>;
   readonly engine: Pick<Engine, 'replicas' | 'step' | 'nodeFound' | 'nodeLost'>;
-  readonly earlyPreVote: EarlyPreVote;
 }
 
 export class RaftMessages {
   readonly #transport: RaftMessagesHost['transport'];
+  /**
+   * The first candidate of a group that a split or a merge begins often sends its pre-vote request before the others
+   * have opened their replicas. Requests wait for that election, so the last such pre-vote request is kept, and
+   * answered as soon as the replica is open. To Raft this is a late message.
+   */
+  #earlyPreVote: { readonly group: GroupId; readonly message: Message } | null = null;
 
-  constructor({ messenger, transport, engine, earlyPreVote }: RaftMessagesHost) {
+  constructor({ messenger, transport, engine }: RaftMessagesHost) {
     this.#transport = transport;
     messenger.onPayload(RAFT, (from, payload, isOwned) => {
       const group = new ByteReader(payload).u32();
@@ -43,11 +48,18 @@ export class RaftMessages {
       // A snapshot message would make the core install data that is not here. Snapshots come with their data, over a
       // separate connection.
       if (message.type === MESSAGE_TYPES.snapshot) throw malformed(`node ${from} sent a snapshot without its data`);
-      if (message.type === MESSAGE_TYPES.preVote && !engine.replicas.has(group)) earlyPreVote.keep(group, message);
+      if (message.type === MESSAGE_TYPES.preVote && !engine.replicas.has(group))
+        this.#earlyPreVote = { group, message };
       engine.step(group, message);
     });
     messenger.onLinkUp((node) => engine.nodeFound(node));
     messenger.onLinkDown((node) => engine.nodeLost(node));
+  }
+
+  opened(replica: Replica): void {
+    if (this.#earlyPreVote?.group !== replica.group) return;
+    replica.step(this.#earlyPreVote.message);
+    this.#earlyPreVote = null;
   }
 
   send(group: GroupId, message: Message): void {

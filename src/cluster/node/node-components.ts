@@ -7,7 +7,6 @@ import type { GroupId } from '../../base/ids.ts';
 import { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { EphemeralClass, type EphemeralHost } from '../ephemeral/ephemeral-class.ts';
 import { Holds } from '../holds.ts';
-import { EarlyPreVote } from '../members/early-pre-vote.ts';
 import { Members } from '../members/members.ts';
 import { RaftMessages } from '../members/raft-messages.ts';
 import { Serving } from '../members/serving.ts';
@@ -104,9 +103,8 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     changed: (repartitioned) => listChanged(components, topology, repartitioned),
   });
   const serving = new Serving({ ...routing, topology, members, messenger, replicas: engine.replicas, discovery });
-  const earlyPreVote = new EarlyPreVote();
   // After the quiescer, which wakes the replicas before they learn that a link is lost.
-  const raftMessages = new RaftMessages({ messenger, transport, engine, earlyPreVote });
+  const raftMessages = new RaftMessages({ messenger, transport, engine });
   messenger.onLinkDown((id) => transactions.abandoned.nodeLost(id));
 
   const built = { ...core, ...status, ...routing, ...replication, sharedSettings, alarm, members };
@@ -129,7 +127,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
   const replicas: NodeReplicas = new NodeReplicas(options, {
     ...built,
     memberText: metadata.members,
-    earlyPreVote,
+    raftMessages,
     merges: rebalancing.merges,
     hostOf: (storage) => createReplicaHost(options, services, storage),
   });

@@ -15,7 +15,7 @@ import type { FirstTimeout } from '../../raft/types.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
-import type { EarlyPreVote } from '../members/early-pre-vote.ts';
+import type { RaftMessages } from '../members/raft-messages.ts';
 import type { InheritedState } from './inherited-state.ts';
 import { isFrozen, type LocalPlacement, localPlacements, overlap } from './local-placements.ts';
 import { MergeIn, type MergeInEvents } from './merge-in.ts';
@@ -32,7 +32,7 @@ const FEW_REPLICAS_MAX = 32;
 const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
 
 export interface NodeReplicasHost extends ReplicaComponents, Pick<MergeInEvents, 'merges'> {
-  readonly earlyPreVote: EarlyPreVote;
+  readonly raftMessages: Pick<RaftMessages, 'opened'>;
   /** The node, as the replicas of a storage class see it. */
   hostOf(storage: StorageClass): ReplicaHost<Replica>;
 }
@@ -139,7 +139,7 @@ export class NodeReplicas {
       engine.add(replica);
       // Its log is applied again, as those of the others were at the start.
       if (!this.#options.data.isSameBoot) engine.durable.collector.rebuilt(replica);
-      if (beginning !== undefined) this.#components.earlyPreVote.opened(replica);
+      if (beginning !== undefined) this.#components.raftMessages.opened(replica);
       engine.wake(replica);
     }
     this.#mayReleaseLog();
