@@ -215,7 +215,7 @@ export function osLibrary(lua: Lua, budget: Budget): LibraryEntries {
     lua.api.lua_pushnumber(L, budget.nowMs() / 1_000);
     return 1;
   };
-  return { clock: { index: lua.addFunction(clock) } };
+  return { clock };
 }
 
 /** Compiles text, but never bytecode: a space before its mark turns it into a syntax error, as in Redis. */

@@ -375,10 +375,9 @@ export class LuaEngine {
     sandbox.define('redis', this.#api.entries(options.redisVersion, kind));
     if (kind === 'scripts') sandbox.define('os', osLibrary(lua, this.#budget));
     else {
-      const register = lua.addFunction((state) => this.#registrations.register(state));
       sandbox.defineLoading({
         ...this.#api.loadingEntries(options.redisVersion),
-        register_function: { index: register },
+        register_function: (state) => this.#registrations.register(state),
       });
     }
     sandbox.define('math', this.#random.entries());

@@ -97,13 +97,18 @@ export class RedisApi {
       LOG_VERBOSE: LOG_LEVELS.verbose,
       LOG_NOTICE: LOG_LEVELS.notice,
       LOG_WARNING: LOG_LEVELS.warning,
-      log: { index: this.#lua.addFunction((L) => this.#log(L)) },
+      log: (L) => this.#log(L),
     };
   }
 
   entries(version: string, kind: EngineKind): LibraryEntries {
-    const lua = this.#lua;
-    const functions: Record<string, (L: LuaState) => number> = {
+    return {
+      ...this.loadingEntries(version),
+      REPL_NONE: 0,
+      REPL_AOF: 1,
+      REPL_SLAVE: 2,
+      REPL_REPLICA: 2,
+      REPL_ALL,
       call: (L) => this.#call(L, true),
       pcall: (L) => this.#call(L, false),
       error_reply: (L) => this.#errorReply(L),
@@ -114,19 +119,9 @@ export class RedisApi {
       acl_check_cmd: (L) => this.#aclCheckCommand(L),
       ...(kind === 'scripts' ? this.#onlyInScripts() : {}),
     };
-    const entries: Record<string, LibraryEntries[string]> = {
-      ...this.loadingEntries(version),
-      REPL_NONE: 0,
-      REPL_AOF: 1,
-      REPL_SLAVE: 2,
-      REPL_REPLICA: 2,
-      REPL_ALL,
-    };
-    for (const [name, body] of Object.entries(functions)) entries[name] = { index: lua.addFunction(body) };
-    return entries;
   }
 
-  #onlyInScripts(): Record<string, (L: LuaState) => number> {
+  #onlyInScripts(): LibraryEntries {
     const { api } = this.#lua;
     return {
       replicate_commands: (L) => {

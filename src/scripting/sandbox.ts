@@ -57,8 +57,8 @@ const BASE_GLOBALS = [
 
 /** Creates a guard for a native function. */
 export type GuardMaker = (native: CFunction) => CFunction;
-/** Content of a library: functions by their index in the function table, and constants (null is a null pointer). */
-export type LibraryEntries = Readonly<Record<string, { readonly index: number } | string | number | null>>;
+/** Content of a library: functions and constants (null is a null pointer). */
+export type LibraryEntries = Readonly<Record<string, CFunction | string | number | null>>;
 
 export class Sandbox {
   readonly #lua: Lua;
@@ -364,7 +364,7 @@ export function fillTable(lua: Lua, L: LuaState, entries: LibraryEntries): void 
     if (entry === null) api.lua_pushlightuserdata(L, 0);
     else if (typeof entry === 'string') lua.pushLatin1(L, entry);
     else if (typeof entry === 'number') api.lua_pushnumber(L, entry);
-    else api.lua_pushcclosure(L, entry.index, 0);
+    else api.lua_pushcclosure(L, lua.addFunction(entry), 0);
     api.lua_rawset(L, -3);
   }
 }

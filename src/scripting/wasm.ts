@@ -138,6 +138,7 @@ export class LuaInstance {
   onMemoryRefused: () => void = () => {};
   readonly #bytesMax: number;
   #pending: CFunction[] = [];
+  readonly #indices = new Map<CFunction, number>();
   /** Cache of the table entries used by protected calls. */
   readonly #protectedBodies = new Map<number, (...parameters: number[]) => number>();
 
@@ -155,9 +156,11 @@ export class LuaInstance {
     return this.#pending[index - this.#table().length] ?? this.#table().get(index);
   }
 
-  /** Reserves an index of the table for the function. It can be called after `commitFunctions`. */
+  /** Reserves an index of the table for the function, unless it has one. It can be called after `commitFunctions`. */
   addFunction(entry: CFunction): number {
-    return this.#table().length + this.#pending.push(entry) - 1;
+    const index = this.#indices.get(entry) ?? this.#table().length + this.#pending.push(entry) - 1;
+    this.#indices.set(entry, index);
+    return index;
   }
 
   /** Adds the functions to the table that were added since the last call. */

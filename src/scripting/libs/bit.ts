@@ -47,7 +47,7 @@ export function bitLibrary(lua: Lua): LibraryEntries {
   };
   const swap = (value: number): number =>
     (value >>> 24) | ((value >>> 8) & 0xff00) | ((value & 0xff00) << 8) | (value << 24);
-  const functions: Record<string, (L: LuaState) => number> = {
+  return {
     tobit: unary((value) => value),
     bnot: unary((value) => ~value),
     bswap: unary(swap),
@@ -61,7 +61,4 @@ export function bitLibrary(lua: Lua): LibraryEntries {
     ror: shift((value, count) => (value >>> count) | (value << ((32 - count) & 31))),
     tohex,
   };
-  const entries: Record<string, { index: number }> = {};
-  for (const [name, body] of Object.entries(functions)) entries[name] = { index: lua.addFunction(body) };
-  return entries;
 }

@@ -17,6 +17,7 @@ import { encodeJson } from './cjson-encode.ts';
 import { CjsonSettings, PRECISION_MAX } from './cjson-settings.ts';
 
 const INT_MAX = 2 ** 31 - 1;
+const CONSTANTS = { _NAME: 'cjson', _VERSION: '2.1.0', null: null };
 
 type Option = (L: LuaState, settings: CjsonSettings) => number;
 
@@ -25,7 +26,7 @@ export class CjsonLibrary {
   readonly #budget: Budget;
   #modules: CjsonSettings[] = [new CjsonSettings()];
   #isPristine = true;
-  readonly #indices: Record<string, number> = {};
+  readonly #functions = this.#createFunctions();
 
   constructor(lua: Lua, budget: Budget) {
     this.#lua = lua;
@@ -40,6 +41,10 @@ export class CjsonLibrary {
 
   /** The functions of the global module have no upvalue, which is read as module 0. */
   entries(): LibraryEntries {
+    return { ...CONSTANTS, ...this.#functions };
+  }
+
+  #createFunctions(): Readonly<Record<string, CFunction>> {
     const bound =
       (option: Option, argumentsMax: number): CFunction =>
       (L) => {
@@ -51,7 +56,17 @@ export class CjsonLibrary {
         this.#lua.api.lua_settop(L, argumentsMax);
         return option(L, this.#settings(L));
       };
-    const functions: Record<string, CFunction> = {
+    const integer = (name: 'encodeDepthMax' | 'decodeDepthMax' | 'numberPrecision', greatest: number): CFunction =>
+      bound((L, settings) => {
+        settings[name] = this.#integerOption(L, 1, settings[name], { least: 1, greatest });
+        return 1;
+      }, 1);
+    const flag = (name: 'keepsBuffer' | 'decodeInvalidNumbers'): CFunction =>
+      bound((L, settings) => {
+        settings[name] = this.#choiceOption(L, Number(settings[name]), ['off', 'on']) === 1;
+        return 1;
+      }, 1);
+    return {
       encode: (L) => {
         if (this.#lua.top(L) !== 1) return this.#lua.raiseArgument(L, 1, 'expected 1 argument');
         return encodeJson(this.#lua, this.#budget, L, this.#settings(L));
@@ -61,45 +76,17 @@ export class CjsonLibrary {
         return decodeJson(this.#lua, this.#budget, L, this.#settings(L));
       },
       encode_sparse_array: bound((L, settings) => this.#sparseOption(L, settings), 3),
-      encode_max_depth: bound((L, settings) => {
-        settings.encodeDepthMax = this.#integerOption(L, 1, settings.encodeDepthMax, { least: 1, greatest: INT_MAX });
-        return 1;
-      }, 1),
-      decode_max_depth: bound((L, settings) => {
-        settings.decodeDepthMax = this.#integerOption(L, 1, settings.decodeDepthMax, { least: 1, greatest: INT_MAX });
-        return 1;
-      }, 1),
-      encode_number_precision: bound((L, settings) => {
-        const range = { least: 1, greatest: PRECISION_MAX };
-        settings.numberPrecision = this.#integerOption(L, 1, settings.numberPrecision, range);
-        return 1;
-      }, 1),
-      encode_keep_buffer: bound((L, settings) => {
-        settings.keepsBuffer = this.#choiceOption(L, Number(settings.keepsBuffer), ['off', 'on']) === 1;
-        return 1;
-      }, 1),
+      encode_max_depth: integer('encodeDepthMax', INT_MAX),
+      decode_max_depth: integer('decodeDepthMax', INT_MAX),
+      encode_number_precision: integer('numberPrecision', PRECISION_MAX),
+      encode_keep_buffer: flag('keepsBuffer'),
       encode_invalid_numbers: bound((L, settings) => {
         settings.encodeInvalidNumbers = this.#choiceOption(L, settings.encodeInvalidNumbers, ['off', 'on', 'null']);
         return 1;
       }, 1),
-      decode_invalid_numbers: bound((L, settings) => {
-        settings.decodeInvalidNumbers =
-          this.#choiceOption(L, Number(settings.decodeInvalidNumbers), ['off', 'on']) === 1;
-        return 1;
-      }, 1),
+      decode_invalid_numbers: flag('decodeInvalidNumbers'),
       new: (L) => this.#newModule(L),
     };
-    const entries: Record<string, { index: number } | string | null> = {
-      _NAME: 'cjson',
-      _VERSION: '2.1.0',
-      null: null,
-    };
-    for (const [name, body] of Object.entries(functions)) {
-      const index = this.#lua.addFunction(body);
-      this.#indices[name] = index;
-      entries[name] = { index };
-    }
-    return entries;
   }
 
   #settings(L: LuaState): CjsonSettings {
@@ -113,11 +100,11 @@ export class CjsonLibrary {
     this.#isPristine = false;
     const module = this.#modules.push(new CjsonSettings()) - 1;
     lua.api.lua_createtable(L, 0, 16);
-    fillTable(lua, L, { _NAME: 'cjson', _VERSION: '2.1.0', null: null });
-    for (const [name, index] of Object.entries(this.#indices)) {
+    fillTable(lua, L, CONSTANTS);
+    for (const [name, body] of Object.entries(this.#functions)) {
       lua.pushLatin1(L, name);
       lua.api.lua_pushnumber(L, module);
-      lua.api.lua_pushcclosure(L, index, 1);
+      lua.api.lua_pushcclosure(L, lua.addFunction(body), 1);
       lua.api.lua_rawset(L, -3);
     }
     return 1;

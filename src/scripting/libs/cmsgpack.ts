@@ -23,20 +23,16 @@ export function cmsgpackLibrary(lua: Lua, budget: Budget): LibraryEntries {
   const packer = new Packer(lua, budget);
   const unpackFrom = (L: LuaState, limit: number, offset: number): number => unpack(lua, budget, L, { limit, offset });
   const integer = (value: number): number => Number(toInteger64(value));
-  const functions: Record<string, (L: LuaState) => number> = {
+  return {
+    _NAME: 'cmsgpack',
+    _VERSION: 'lua-cmsgpack 0.4.0',
+    _COPYRIGHT: 'Copyright (C) 2012, Salvatore Sanfilippo',
+    _DESCRIPTION: 'MessagePack C implementation for Lua',
     pack: (L) => packer.packArguments(L),
     unpack: (L) => unpackFrom(L, 0, 0),
     unpack_one: (L) => unpackFrom(L, 1, integer(lua.optionalNumber(L, 2, 0))),
     unpack_limit: (L) => unpackFrom(L, integer(lua.checkNumber(L, 2)), integer(lua.optionalNumber(L, 3, 0))),
   };
-  const entries: Record<string, { index: number } | string> = {
-    _NAME: 'cmsgpack',
-    _VERSION: 'lua-cmsgpack 0.4.0',
-    _COPYRIGHT: 'Copyright (C) 2012, Salvatore Sanfilippo',
-    _DESCRIPTION: 'MessagePack C implementation for Lua',
-  };
-  for (const [name, body] of Object.entries(functions)) entries[name] = { index: lua.addFunction(body) };
-  return entries;
 }
 
 class Packer {

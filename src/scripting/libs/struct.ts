@@ -84,9 +84,9 @@ class Format {
 
 export function structLibrary(lua: Lua, budget: Budget): LibraryEntries {
   return {
-    pack: { index: lua.addFunction((L) => pack(lua, budget, L)) },
-    unpack: { index: lua.addFunction((L) => unpack(lua, budget, L)) },
-    size: { index: lua.addFunction((L) => sizeOf(lua, L)) },
+    pack: (L) => pack(lua, budget, L),
+    unpack: (L) => unpack(lua, budget, L),
+    size: (L) => sizeOf(lua, L),
   };
 }
 
