@@ -190,7 +190,7 @@ export class Budget {
 
   /** Ends the run because it needs too much memory. */
   abortForMemory(L: LuaState): never {
-    return this.#end(L, this.#memoryOutcome());
+    return this.#spoil(L, this.#memoryError());
   }
 
   /** Counts work outside of Lua instructions; a unit costs about as much as an instruction. */
@@ -235,29 +235,16 @@ export class Budget {
     if (this.#dueSinceMs === -1) this.#dueSinceMs = nowMs;
     const { unpausedMsMax } = this.#limits;
     if (nowMs - this.#dueSinceMs <= unpausedMsMax) return;
-    this.#end(L, {
-      error: failure(
-        `script ran for more than ${unpausedMsMax} milliseconds within a coroutine, a metamethod, or a callback of table.sort or ` +
-          'string.gsub, where it cannot pause, and was aborted, nothing was applied',
-      ),
-      spoilsEngine: true,
-    });
+    const where = 'a coroutine, a metamethod, or a callback of table.sort or string.gsub, where it cannot pause,';
+    this.#spoil(L, failure(`ran for more than ${unpausedMsMax} milliseconds within ${where}`));
   }
 
   /** Ends the run if it was killed, or has exceeded its instructions or its time. */
   checkLimits(L: LuaState): void {
-    if (this.#isKilled?.() === true) {
-      this.#end(L, { error: new ReplyError(this.#killedIn(L)), spoilsEngine: true });
-    }
-    if (this.#instructions > this.#limits.instructionsMax) {
-      const { instructionsMax } = this.#limits;
-      this.#end(L, {
-        error: failure(
-          `script exceeded the limit of ${instructionsMax} instructions and was aborted, nothing was applied`,
-        ),
-        spoilsEngine: true,
-      });
-    }
+    if (this.#isKilled?.() === true) this.#spoil(L, new ReplyError(this.#killedIn(L)));
+    const { instructionsMax } = this.#limits;
+    if (this.#instructions > instructionsMax)
+      this.#spoil(L, failure(`exceeded the limit of ${instructionsMax} instructions`));
     const now = this.#clock.monotonicMs();
     if (this.#startedAtMs === -1) {
       this.#startedAtMs = now;
@@ -265,7 +252,7 @@ export class Budget {
       return;
     }
     thread.observer?.worked('script', now - this.#checkedAtMs);
-    if (now - this.#startedAtMs > this.#timeLimitMs()) this.#end(L, { error: this.#timeError(), spoilsEngine: true });
+    if (now - this.#startedAtMs > this.#timeLimitMs()) this.#spoil(L, this.#timeError());
     this.#adapt(L, now - this.#checkedAtMs);
     this.#checkedAtMs = now;
   }
@@ -295,6 +282,11 @@ export class Budget {
     return (this.#limits.memoryBytesMax * EAGER_SHARE + BALLAST_BYTES) / KIB;
   }
 
+  /** Ends the run, and with it the use of the engine. */
+  #spoil(L: LuaState, error: ReplyError): never {
+    return this.#end(L, { error, spoilsEngine: true });
+  }
+
   #end(L: LuaState, outcome: Outcome): never {
     this.#outcome ??= outcome;
     this.#arm(this.#threads.current, 1);
@@ -303,7 +295,7 @@ export class Budget {
 
   /** Called within the allocator, where no error may be raised. Lua raises its own when this returns. */
   #memoryRefused(): void {
-    this.#outcome ??= this.#memoryOutcome();
+    this.#outcome ??= { error: this.#memoryError(), spoilsEngine: true };
     this.#arm(this.#threads.current, 1);
   }
 
@@ -316,19 +308,11 @@ export class Budget {
 
   #timeError(): ReplyError {
     if (this.#ownLimit !== null) return this.#ownLimit.error;
-    return failure(
-      `script exceeded the time limit of ${this.#timeLimitMs()} milliseconds and was aborted, nothing was applied`,
-    );
+    return failure(`exceeded the time limit of ${this.#timeLimitMs()} milliseconds`);
   }
 
-  #memoryOutcome(): Outcome {
-    const { memoryBytesMax } = this.#limits;
-    return {
-      error: failure(
-        `script exceeded the memory limit of ${memoryBytesMax} bytes and was aborted, nothing was applied`,
-      ),
-      spoilsEngine: true,
-    };
+  #memoryError(): ReplyError {
+    return failure(`exceeded the memory limit of ${this.#limits.memoryBytesMax} bytes`);
   }
 
   #arm(L: LuaState, count: number): void {
@@ -337,6 +321,6 @@ export class Budget {
   }
 }
 
-function failure(text: string): ReplyError {
-  return new ReplyError(new ErrorReply(`ERR ${text}`));
+function failure(what: string): ReplyError {
+  return new ReplyError(new ErrorReply(`ERR script ${what} and was aborted, nothing was applied`));
 }

@@ -14,7 +14,7 @@ import type { Clock } from '../base/platform.ts';
 import { cString, FUNCTION_NOT_FOUND } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { baseGuards, osLibrary, tableGuards } from './base-guards.ts';
-import { Budget } from './budget.ts';
+import { Budget, type BudgetLimits } from './budget.ts';
 import { CompiledScripts } from './compiled-scripts.ts';
 import { Converter } from './convert.ts';
 import { bitLibrary } from './libs/bit.ts';
@@ -49,13 +49,8 @@ const ACTIVATION_WHAT = 12;
 const ACTIVATION_SOURCE = 16;
 const ACTIVATION_LINE = 20;
 
-export interface EngineOptions {
+export interface EngineOptions extends BudgetLimits {
   readonly clock: Clock;
-  readonly memoryBytesMax: number;
-  readonly timeLimitMs: number;
-  readonly instructionsMax: number;
-  readonly unpausedMsMax: number;
-  readonly instructionsPerCheck: number;
   readonly redisVersion: string;
 }
 
