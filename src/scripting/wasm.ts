@@ -15,6 +15,7 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { assert } from '../base/assert.ts';
+import { encode, varint } from '../base/schema.ts';
 
 /** Address of a lua_State. */
 export type LuaState = number;
@@ -38,13 +39,17 @@ interface WasmTable {
   grow(count: number): number;
 }
 
-interface WasmModule {
+/** Compiled once per process; instances are created from it synchronously. */
+export interface LuaModule {
   readonly opaque: 'module';
 }
 
 declare const WebAssembly: {
-  Module: new (bytes: Uint8Array) => WasmModule;
-  Instance: new (module: WasmModule, imports: object) => { readonly exports: unknown };
+  Module: {
+    new (bytes: Uint8Array): LuaModule;
+    imports(module: LuaModule): readonly { readonly name: string }[];
+  };
+  Instance: new (module: LuaModule, imports: object) => { readonly exports: unknown };
 };
 
 /** The exports in use. All pointers are addresses in `memory`; strings end with a NUL. */
@@ -115,15 +120,10 @@ export interface LuaExports {
   luaL_unref(L: LuaState, table: number, reference: number): void;
 }
 
-/** Compiled once per process; instances are created from it synchronously. */
-export interface LuaModule {
-  readonly module: WasmModule;
-}
-
 export async function loadLuaModule(): Promise<LuaModule> {
   const require = createRequire(import.meta.url);
   const path = require.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm');
-  return { module: new WebAssembly.Module(await readFile(path)) };
+  return new WebAssembly.Module(await readFile(path));
 }
 
 /** One instance: its exports, its memory as typed arrays, and JavaScript functions in its table. */
@@ -145,7 +145,7 @@ export class LuaInstance {
   constructor(lua: LuaModule, bytesMax: number) {
     this.#bytesMax = bytesMax;
     // The package version fixes the binary's interface; the self-test in lua.ts is the only check.
-    this.api = new WebAssembly.Instance(lua.module, this.#imports()).exports as LuaExports;
+    this.api = new WebAssembly.Instance(lua, this.#imports(lua)).exports as LuaExports;
     this.#viewMemory();
     this.api.emscripten_stack_init();
     this.api.__wasm_call_ctors();
@@ -238,11 +238,11 @@ export class LuaInstance {
   }
 
   /** The binary's imports. Those for files, processes and calendars belong to libraries that are never opened. */
-  #imports(): object {
+  #imports(lua: LuaModule): object {
     const absent = (name: string) => (): never => {
       throw new Error(`Lua called ${name}, which is not provided`);
     };
-    const environment: Record<string, unknown> = {
+    const functions: Record<string, unknown> = {
       invoke_vii: (index: number, first: number, second: number) => this.#invoke(index, first, second),
       _emscripten_throw_longjmp: (): never => {
         throw Number.POSITIVE_INFINITY;
@@ -251,9 +251,7 @@ export class LuaInstance {
         this.u8.copyWithin(target, source, source + count);
       },
       emscripten_resize_heap: (bytes: number) => (this.#resize(bytes >>> 0) ? 1 : 0),
-    };
-    for (const name of ABSENT_ENVIRONMENT) environment[name] = absent(name);
-    const system: Record<string, unknown> = {
+
       environ_sizes_get: (count: number, bytes: number) => {
         this.i32[count >> 2] = 0;
         this.i32[bytes >> 2] = 0;
@@ -261,34 +259,15 @@ export class LuaInstance {
       },
       environ_get: () => 0,
     };
-    for (const name of ABSENT_SYSTEM) system[name] = absent(name);
-    return { env: environment, wasi_snapshot_preview1: system };
+    for (const { name } of WebAssembly.Module.imports(lua)) functions[name] ??= absent(name);
+    return { env: functions, wasi_snapshot_preview1: functions };
   }
 }
 
-const ABSENT_ENVIRONMENT = [
-  'exit',
-  'strftime',
-  'emscripten_date_now',
-  '_emscripten_get_now_is_monotonic',
-  '__syscall_openat',
-  '__syscall_fcntl64',
-  '__syscall_ioctl',
-  '__syscall_dup3',
-  '__syscall_unlinkat',
-  '__syscall_rmdir',
-  '__syscall_renameat',
-  '_emscripten_system',
-  '__syscall_readlinkat',
-  '_tzset_js',
-  '_mktime_js',
-  '_localtime_js',
-  '_gmtime_js',
-];
-const ABSENT_SYSTEM = ['fd_write', 'fd_read', 'fd_close', 'fd_seek'];
-
 const FUNCTION_TYPE = 0;
 const HOOK_TYPE = 1;
+/** The magic number of a module, and version 1. */
+const HEADER = Buffer.from('\0asm\x01\0\0\0', 'latin1');
 
 /**
  * A module that imports `count` functions of one type as "m" "0", "1" … and exports them again, because a table accepts
@@ -305,19 +284,7 @@ function trampolineModule(count: number, type: number): Uint8Array {
     exports.push(name.length, ...name, 0, ...unsigned(index));
   }
   const types = [2, FUNC, 1, I32, 1, I32, FUNC, 2, I32, I32, 0];
-  return Uint8Array.from([
-    0,
-    0x61,
-    0x73,
-    0x6d,
-    1,
-    0,
-    0,
-    0,
-    ...section(1, types),
-    ...section(2, imports),
-    ...section(7, exports),
-  ]);
+  return Uint8Array.from([...HEADER, ...section(1, types), ...section(2, imports), ...section(7, exports)]);
 }
 
 function section(id: number, content: readonly number[]): number[] {
@@ -325,13 +292,6 @@ function section(id: number, content: readonly number[]): number[] {
 }
 
 /** Unsigned LEB128. */
-function unsigned(value: number): number[] {
-  const bytes: number[] = [];
-  let rest = value;
-  while (rest >= 0x80) {
-    bytes.push((rest & 0x7f) | 0x80);
-    rest >>>= 7;
-  }
-  bytes.push(rest);
-  return bytes;
+function unsigned(value: number): Uint8Array {
+  return encode(varint, value);
 }
