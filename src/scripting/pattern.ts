@@ -32,10 +32,10 @@ const LETTER_F = 0x66;
 export class PatternError extends Error {}
 
 export class Matcher {
+  readonly subjectStart: number;
+  readonly subjectEnd: number;
   readonly #lua: Lua;
   readonly #charge: (steps: number) => void;
-  readonly #subject: number;
-  readonly #subjectEnd: number;
   readonly #patternEnd: number;
   #steps = 0;
   #depth = 0;
@@ -50,21 +50,13 @@ export class Matcher {
   constructor(lua: Lua, subject: number, pattern: number, charge: (steps: number) => void) {
     this.#lua = lua;
     this.#charge = charge;
-    this.#subject = lua.stringStart(subject);
-    this.#subjectEnd = this.#subject + lua.stringLength(subject);
+    this.subjectStart = lua.stringStart(subject);
+    this.subjectEnd = this.subjectStart + lua.stringLength(subject);
     const start = lua.stringStart(pattern);
     const end = start + lua.stringLength(pattern);
     // Lua 5.1 treats a pattern as a C string.
     const nul = lua.u8.subarray(start, end).indexOf(0);
     this.#patternEnd = nul === -1 ? end : start + nul;
-  }
-
-  get subjectStart(): number {
-    return this.#subject;
-  }
-
-  get subjectEnd(): number {
-    return this.#subjectEnd;
   }
 
   /** End of the match that begins exactly at `subject`, for the pattern starting at `pattern`; -1 if there is none. */
@@ -110,7 +102,7 @@ export class Matcher {
         return this.#startCapture(subject, pattern + 1, UNFINISHED);
       }
       if (code === CLOSE) return this.#endCapture(subject, pattern + 1);
-      if (code === DOLLAR && pattern + 1 === this.#patternEnd) return subject === this.#subjectEnd ? subject : -1;
+      if (code === DOLLAR && pattern + 1 === this.#patternEnd) return subject === this.subjectEnd ? subject : -1;
       if (code === ESCAPE) {
         const kind = this.#patternByte(pattern + 1);
         if (kind === LETTER_B) {
@@ -123,8 +115,8 @@ export class Matcher {
           pattern += 2;
           if (this.#patternByte(pattern) !== BRACKET) throw new PatternError("missing '[' after '%f' in pattern");
           const end = this.#classEnd(pattern);
-          const previous = subject === this.#subject ? 0 : this.#byte(subject - 1);
-          const present = subject < this.#subjectEnd ? this.#byte(subject) : 0;
+          const previous = subject === this.subjectStart ? 0 : this.#byte(subject - 1);
+          const present = subject < this.subjectEnd ? this.#byte(subject) : 0;
           if (this.#matchSet(previous, pattern, end - 1) || !this.#matchSet(present, pattern, end - 1)) return -1;
           pattern = end;
           continue;
@@ -137,7 +129,7 @@ export class Matcher {
         }
       }
       const end = this.#classEnd(pattern);
-      const matches = subject < this.#subjectEnd && this.#matchSingle(this.#byte(subject), pattern, end);
+      const matches = subject < this.subjectEnd && this.#matchSingle(this.#byte(subject), pattern, end);
       const suffix = this.#patternByte(end);
       if (suffix === QUESTION) {
         if (matches) {
@@ -158,7 +150,7 @@ export class Matcher {
 
   #expandMost(subject: number, pattern: number, end: number): number {
     let count = 0;
-    while (subject + count < this.#subjectEnd && this.#matchSingle(this.#byte(subject + count), pattern, end)) {
+    while (subject + count < this.subjectEnd && this.#matchSingle(this.#byte(subject + count), pattern, end)) {
       count++;
       this.#step();
     }
@@ -173,7 +165,7 @@ export class Matcher {
     for (let subject = from; ; subject++) {
       const rest = this.#match(subject, end + 1);
       if (rest !== -1) return rest;
-      if (subject >= this.#subjectEnd || !this.#matchSingle(this.#byte(subject), pattern, end)) return -1;
+      if (subject >= this.subjectEnd || !this.#matchSingle(this.#byte(subject), pattern, end)) return -1;
     }
   }
 
@@ -204,7 +196,7 @@ export class Matcher {
       throw new PatternError('invalid capture index');
     }
     // A position capture has a negative length, which C's unsigned comparison treats as very large.
-    if (length < 0 || this.#subjectEnd - subject < length) return -1;
+    if (length < 0 || this.subjectEnd - subject < length) return -1;
     const start = this.starts[index] as number;
     for (let i = 0; i < length; i++) {
       this.#step();
@@ -215,11 +207,11 @@ export class Matcher {
 
   #matchBalance(subject: number, pattern: number): number {
     if (pattern + 1 >= this.#patternEnd) throw new PatternError('unbalanced pattern');
-    if (subject >= this.#subjectEnd || this.#byte(subject) !== this.#byte(pattern)) return -1;
+    if (subject >= this.subjectEnd || this.#byte(subject) !== this.#byte(pattern)) return -1;
     const open = this.#byte(pattern);
     const close = this.#byte(pattern + 1);
     let depth = 1;
-    for (let at = subject + 1; at < this.#subjectEnd; at++) {
+    for (let at = subject + 1; at < this.subjectEnd; at++) {
       this.#step();
       const code = this.#byte(at);
       if (code === close) {
@@ -291,54 +283,30 @@ function isDigit(code: number): boolean {
   return code >= 0x30 && code <= 0x39;
 }
 
-/** Character classes of the C locale. An upper-case class is the complement; any other letter matches itself. */
+/** The character classes of the C locale, by their letters. */
+const CLASSES = {
+  a: /[A-Za-z]/,
+  c: /[\0-\x1f\x7f]/,
+  d: /\d/,
+  l: /[a-z]/,
+  p: /[!-/:-@[-`{-~]/,
+  s: /[\t-\r ]/,
+  u: /[A-Z]/,
+  w: /[A-Za-z\d]/,
+  x: /[A-Fa-f\d]/,
+  z: /\0/,
+};
+/** By the code of a class's letter: whether each byte is a member. */
+const MEMBERS = new Array<readonly boolean[] | undefined>(256).fill(undefined);
+for (const [letter, members] of Object.entries(CLASSES))
+  MEMBERS[letter.charCodeAt(0)] = Array.from({ length: 256 }, (_, code) => members.test(String.fromCharCode(code)));
+
+/** An upper-case class is the complement; any other letter matches itself. */
 function isInClass(code: number, classCode: number): boolean {
   const lower = classCode | 0x20;
-  let isMember: boolean;
-  switch (String.fromCharCode(lower)) {
-    case 'a':
-      isMember = isLetter(code);
-      break;
-    case 'c':
-      isMember = code < 0x20 || code === 0x7f;
-      break;
-    case 'd':
-      isMember = isDigit(code);
-      break;
-    case 'l':
-      isMember = code >= 0x61 && code <= 0x7a;
-      break;
-    case 'p':
-      isMember = code > 0x20 && code < 0x7f && !isLetter(code) && !isDigit(code);
-      break;
-    case 's':
-      isMember = code === 0x20 || (code >= 0x09 && code <= 0x0d);
-      break;
-    case 'u':
-      isMember = code >= 0x41 && code <= 0x5a;
-      break;
-    case 'w':
-      isMember = isLetter(code) || isDigit(code);
-      break;
-    case 'x':
-      isMember = isDigit(code) || (code >= 0x41 && code <= 0x46) || (code >= 0x61 && code <= 0x66);
-      break;
-    case 'z':
-      isMember = code === 0;
-      break;
-    default:
-      return classCode === code;
-  }
-  return classCode === lower ? isMember : !isMember;
+  const members = MEMBERS[lower];
+  return members === undefined ? classCode === code : members[code] === (classCode === lower);
 }
-
-function isLetter(code: number): boolean {
-  return (code >= 0x41 && code <= 0x5a) || (code >= 0x61 && code <= 0x7a);
-}
-
-const QUANTIFIERS = new Uint8Array(128);
-for (const code of [STAR, PLUS, MINUS]) QUANTIFIERS[code] = 1;
-QUANTIFIERS[QUESTION] = 2;
 
 /**
  * Upper estimate of the native matcher's steps. Each repetition may back up over the whole subject, an optional item
@@ -356,9 +324,8 @@ export function estimateSteps(u8: Uint8Array, pattern: number, patternLength: nu
       if (kind === LETTER_B || isDigit(kind)) steps *= length;
       continue;
     }
-    const quantifier = code < 128 ? QUANTIFIERS[code] : 0;
-    if (quantifier === 1) steps *= length;
-    else if (quantifier === 2) steps *= 2;
+    if (code === STAR || code === PLUS || code === MINUS) steps *= length;
+    else if (code === QUESTION) steps *= 2;
   }
   return steps;
 }
