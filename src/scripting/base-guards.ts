@@ -8,14 +8,12 @@
  */
 import { BALLAST_BYTES } from './limits.ts';
 import type { Budget } from './budget.ts';
-import { type Lua, STATUS, TYPE } from './lua.ts';
+import { BYTECODE_MARK, type Lua, STATUS, TYPE } from './lua.ts';
 import { formatG, LUA_DIGITS } from './numbers.ts';
 import type { GuardMaker, LibraryEntries } from './sandbox.ts';
 import { protectedCall, type ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';
 
-const BYTECODE_MARK = 0x1b;
-const SPACE = 0x20;
 const GC_COLLECT = 2;
 const GC_COUNT = 3;
 const GC_COUNT_BYTES = 4;
@@ -44,14 +42,9 @@ export function baseGuards(
       if (left !== null) return left;
       const status = protectedCall(lua, L);
       if (budget.isAborted) return budget.continueAbort(L);
-      if (status === STATUS.ok) {
-        api.lua_pushboolean(L, 1);
-        api.lua_insert(L, 1);
-        return lua.top(L);
-      }
-      api.lua_pushboolean(L, 0);
+      api.lua_pushboolean(L, status === STATUS.ok ? 1 : 0);
       api.lua_insert(L, 1);
-      return 2;
+      return lua.top(L);
     },
     xpcall: (native) => (L) => {
       if (lua.top(L) >= 2) {
@@ -218,11 +211,8 @@ export function osLibrary(lua: Lua, budget: Budget): LibraryEntries {
   return { clock };
 }
 
-/** Compiles text, but never bytecode: a space before its mark turns it into a syntax error, as in Redis. */
 function loadText(lua: Lua, L: LuaState, source: Buffer, name: string): number {
-  const isBytecode = source[0] === BYTECODE_MARK;
-  const text = isBytecode ? Buffer.concat([Buffer.of(SPACE), source]) : source;
-  return lua.load(L, text, name) === STATUS.ok ? 1 : failedLoad(lua, L);
+  return lua.load(L, source, name) === STATUS.ok ? 1 : failedLoad(lua, L);
 }
 
 function failedLoad(lua: Lua, L: LuaState): number {

@@ -6,7 +6,6 @@ import { type Lua, REGISTRY, STATUS } from './lua.ts';
 import { parseShebang } from './shebang.ts';
 
 const CHUNK_NAME = '@user_script';
-const BYTECODE_MARK = 0x1b;
 
 export interface CompiledScript {
   /** Reference of the function in the registry. */
@@ -14,12 +13,6 @@ export interface CompiledScript {
   /** Flags of the shebang; null without one. */
   readonly flags: readonly string[] | null;
   readonly sourceBytes: number;
-}
-
-/** Compiles text, but never bytecode: a space before its mark turns it into a syntax error, as in Redis. Returns a STATUS. */
-export function compileText(lua: Lua, text: Uint8Array, chunkName: string): number {
-  const source = text[0] === BYTECODE_MARK ? Buffer.concat([Buffer.from(' '), text]) : text;
-  return lua.load(lua.main, source, chunkName);
 }
 
 export class CompiledScripts {
@@ -48,7 +41,7 @@ export class CompiledScripts {
     const shebang = parseShebang(body);
     if (shebang instanceof ErrorReply) return shebang;
     const { api, main: L } = this.#lua;
-    const status = compileText(this.#lua, body.subarray(shebang.length), CHUNK_NAME);
+    const status = this.#lua.load(L, body.subarray(shebang.length), CHUNK_NAME);
     if (status !== STATUS.ok) {
       const message = this.#lua.popText(L);
       return new ErrorReply(`ERR Error compiling script (new function): ${cString(message)}`);

@@ -1,7 +1,6 @@
 /** The libraries that one engine has loaded. */
 import { cString } from '../resp/errors.ts';
 import { ErrorReply } from '../resp/reply.ts';
-import { compileText } from './compiled-scripts.ts';
 import { type Library, type LibraryHead, parseLibraryHead } from './library.ts';
 import { COMPILED_BYTES_MAX } from './limits.ts';
 import { type Lua, REGISTRY, STATUS } from './lua.ts';
@@ -43,7 +42,7 @@ export class LoadedLibraries {
     if (head instanceof ErrorReply) return head;
     const { api, main: L } = this.#lua;
     const text = Buffer.from(code.slice(head.length), 'latin1');
-    if (compileText(this.#lua, text, CHUNK_NAME) !== STATUS.ok) {
+    if (this.#lua.load(L, text, CHUNK_NAME) !== STATUS.ok) {
       return new ErrorReply(`ERR Error compiling function: ${cString(this.#lua.popText(L))}`);
     }
     return { head, code, reference: api.luaL_ref(L, REGISTRY) };

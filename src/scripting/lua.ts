@@ -40,6 +40,7 @@ export const GLOBALS = -10_002;
 /** Pseudo-index of the n-th upvalue (from 1) of the running C function. */
 export const upvalue = (n: number): number => GLOBALS - n;
 
+export const BYTECODE_MARK = 0x1b;
 export const STATUS = { ok: 0, yielded: 1, runtime: 2, syntax: 3, memory: 4, handler: 5 } as const;
 
 const STATE_TOP = 8;
@@ -332,8 +333,12 @@ export class Lua extends LuaInstance {
     return this.#scratch;
   }
 
-  /** Compiles text; leaves the function, or an error message, on the stack. Returns a STATUS. */
-  load(L: LuaState, source: Uint8Array, chunkName: string): number {
+  /**
+   * Compiles text, but never bytecode: a space before its mark turns it into a syntax error, as in Redis. Leaves the
+   * function, or an error message, on the stack. Returns a STATUS.
+   */
+  load(L: LuaState, text: Uint8Array, chunkName: string): number {
+    const source = text[0] === BYTECODE_MARK ? Buffer.concat([Buffer.from(' '), text]) : text;
     const name = Buffer.from(`${chunkName}\0`, 'latin1');
     const block = this.allocate(L, source.length + name.length);
     this.u8.set(source, block);

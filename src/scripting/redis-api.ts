@@ -2,6 +2,7 @@
  * The table `redis` (script_lua.c luaRegisterRedisAPI, eval.c). Hot path: `call` and `pcall`.
  */
 import { assert, mustExist } from '../base/assert.ts';
+import { cString } from '../resp/errors.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply.ts';
 import { ArgumentCache } from './argument-cache.ts';
 import type { Budget } from './budget.ts';
@@ -214,9 +215,7 @@ export class RedisApi {
     const lua = this.#lua;
     if (lua.top(L) !== 1 || lua.type(L, 1) !== TYPE.string)
       return this.#fail(L, 'wrong number or type of arguments', false);
-    const given = lua.latin1(lua.pointerAt(lua.slot(L, 1)));
-    const end = given.indexOf('\0');
-    const text = end === -1 ? given : given.slice(0, end);
+    const text = cString(lua.latin1(lua.pointerAt(lua.slot(L, 1))));
     this.#converter.pushError(L, text.startsWith('-') ? text.slice(1) : text);
     return 1;
   }

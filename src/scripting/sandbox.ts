@@ -17,6 +17,7 @@
  * Rejected: a new environment for each run (too slow); checking the tables after each run (cannot give the error text).
  */
 import { mustExist } from '../base/assert.ts';
+import { cString } from '../resp/errors.ts';
 import { GLOBALS, type Lua, REGISTRY, TYPE } from './lua.ts';
 import type { CFunction, LuaState } from './wasm.ts';
 
@@ -314,9 +315,7 @@ export class Sandbox {
     if (type !== TYPE.string && type !== TYPE.number) {
       return lua.raiseAt(L, 'Second argument to luaProtectedTableError must be a string or number');
     }
-    const name = lua.describe(L, 2);
-    const end = name.indexOf('\0');
-    const shown = end === -1 ? name : name.slice(0, end);
+    const shown = cString(lua.describe(L, 2));
     return lua.raiseAt(L, `Script attempted to access nonexistent global variable '${shown}'`);
   }
 

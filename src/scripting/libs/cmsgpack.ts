@@ -92,18 +92,13 @@ class Packer {
 
   /** Writes the type code and a 16-bit or 32-bit big-endian length. */
   #sized(length: number, code16: number, code32: number): void {
-    const out = this.#out;
-    if (length <= 0xffff) {
-      out.u8(code16);
-      this.#bigEndian(length, 2);
-    } else {
-      out.u8(code32);
-      this.#bigEndian(length, 4);
-    }
+    if (length <= 0xffff) this.#coded(code16, length, 2);
+    else this.#coded(code32, length, 4);
   }
 
-  /** Writes the low `size` bytes of an integer from -2^63 up to, not including, 2^63. */
-  #bigEndian(value: number, size: number): void {
+  /** Writes the type code and the low `size` bytes of an integer from -2^63 up to, not including, 2^63. */
+  #coded(code: number, value: number, size: number): void {
+    this.#out.u8(code);
     NUMBER.writeBigInt64BE(BigInt(value));
     this.#out.bytes(NUMBER.subarray(8 - size));
   }
@@ -134,11 +129,6 @@ class Packer {
     else if (value >= -32_768) this.#coded(0xd1, value, 2);
     else if (value >= -(2 ** 31)) this.#coded(0xd2, value, 4);
     else this.#coded(0xd3, value, 8);
-  }
-
-  #coded(code: number, value: number, size: number): void {
-    this.#out.u8(code);
-    this.#bigEndian(value, size);
   }
 
   #packTable(L: LuaState, table: number, level: number): void {

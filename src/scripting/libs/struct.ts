@@ -2,6 +2,7 @@
  * Library `struct` 0.2 with Redis's patches (deps/lua/src/lua_struct.c): packs numbers and strings by a format. Sizes
  * are those of 64-bit Redis: short 2, int 4, long and size_t 8; little-endian unless the format says otherwise.
  */
+import { cString } from '../../resp/errors.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
 import { toInteger64 } from '../numbers.ts';
@@ -28,9 +29,7 @@ class Format {
   constructor(lua: Lua, L: LuaState) {
     this.#lua = lua;
     this.#L = L;
-    const text = lua.latin1(lua.checkString(L, 1));
-    const end = text.indexOf('\0');
-    this.#text = end === -1 ? text : text.slice(0, end);
+    this.#text = cString(lua.latin1(lua.checkString(L, 1)));
   }
 
   /** The next option, or '' at the end. */
