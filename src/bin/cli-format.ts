@@ -1,4 +1,5 @@
 /** Formats replies like redis-cli: with types and numbers for people, raw for programs, or as JSON. */
+import { latin1Of } from '../base/latin1.ts';
 import {
   BigNumberReply,
   DoubleReply,
@@ -111,7 +112,7 @@ function itemsOf(reply: Reply): readonly Reply[] | null {
 
 function scalar(reply: Reply): string {
   if (typeof reply === 'string') return quote(reply);
-  if (reply instanceof Uint8Array) return quote(latin1(reply));
+  if (reply instanceof Uint8Array) return quote(latin1Of(reply));
   if (typeof reply === 'number' || typeof reply === 'bigint') return `(integer) ${reply}`;
   if (typeof reply === 'boolean') return reply ? '(true)' : '(false)';
   if (reply === null || reply instanceof NullArray) return '(nil)';
@@ -121,12 +122,12 @@ function scalar(reply: Reply): string {
 }
 
 function rawScalar(reply: Reply): string {
-  if (reply instanceof Uint8Array) return latin1(reply);
+  if (reply instanceof Uint8Array) return latin1Of(reply);
   if (reply === null || reply instanceof NullArray) return '';
   if (reply instanceof Status || reply instanceof ErrorReply || reply instanceof VerbatimReply) return reply.text;
   if (reply instanceof DoubleReply) return String(reply.value);
   if (reply instanceof BigNumberReply) return reply.digits;
-  if (reply instanceof EncodedReply) return latin1(reply.bytes);
+  if (reply instanceof EncodedReply) return latin1Of(reply.bytes);
   return typeof reply === 'object' ? '' : String(reply);
 }
 
@@ -148,8 +149,4 @@ function quote(text: string): string {
       ESCAPES[character] ?? (code >= 0x20 && code <= 0x7e ? character : `\\x${code.toString(16).padStart(2, '0')}`);
   }
   return `"${quoted}"`;
-}
-
-function latin1(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
 }

@@ -1,5 +1,6 @@
 /** The command-line client: runs one command, the commands from a pipe, or an interactive prompt. */
 import { existsSync, readFileSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../base/errors.ts';
 import { splitQuotedWords } from '../base/quoted-words.ts';
@@ -65,7 +66,7 @@ async function runOnce(options: CliOptions, argv: string[]): Promise<number> {
   const { repeat, intervalMs, isLastFromInput } = options;
   const runner = new CommandRunner(options, OUTPUT);
   if (isLastFromInput && process.stdin.isTTY) OUTPUT.warn('type the last argument, and end it with Ctrl-D');
-  if (isLastFromInput) argv.push(await readInput());
+  if (isLastFromInput) argv.push((await buffer(process.stdin)).toString('latin1'));
   let code: number = OUTCOME.done;
   for (let i = 0; i < repeat; i++) {
     if (i > 0 && intervalMs > 0) await pause(intervalMs);
@@ -126,12 +127,6 @@ async function* inputLines(): AsyncGenerator<string> {
     }
   }
   if (rest !== '') yield rest;
-}
-
-async function readInput(): Promise<string> {
-  const chunks: string[] = [];
-  for await (const chunk of process.stdin.setEncoding('latin1') as AsyncIterable<string>) chunks.push(chunk);
-  return chunks.join('');
 }
 
 // It is not an error if the reader stops early (kahuna-cli keys '*' | head).

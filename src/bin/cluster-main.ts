@@ -4,7 +4,7 @@
  */
 import { fileURLToPath } from 'node:url';
 import pc from 'picocolors';
-import { KahunaError } from '../base/errors.ts';
+import { KahunaError, messageOf } from '../base/errors.ts';
 import { LocalCluster } from '../node/local-cluster.ts';
 import type { NodeAddress } from '../node/logging/start-report.ts';
 import { readVersion } from '../node/version.ts';
@@ -79,7 +79,7 @@ async function main(): Promise<void> {
   try {
     given = readClusterArguments(words, process.env);
   } catch (error) {
-    return fail(error instanceof Error ? error.message : String(error), EXIT_USAGE);
+    return fail(messageOf(error), EXIT_USAGE);
   }
   await run(given);
 }

@@ -1,6 +1,7 @@
 /** Follows the cursor of a listing command up to a limit. */
 import { Option } from 'commander';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import { latin1 } from '../cli-connection.ts';
 import { itemsOf, rawText } from '../cli-docs.ts';
 import { given, readCount } from './arguments.ts';
 import type { ToolContext } from './context.ts';
@@ -34,7 +35,7 @@ export async function listKeys(
   { at, limit }: { readonly at?: string; readonly limit: number },
 ): Promise<string[]> {
   const filter = given({ PREFIX: prefix, COUNT: PAGE_COUNT, ASOF: at });
-  const words = filter.map((word) => Buffer.from(String(word)).toString('latin1'));
+  const words = filter.map((word) => latin1(String(word)));
   const keys: string[] = [];
   for (let after: readonly string[] = []; keys.length <= limit; ) {
     const reply = await context.replyTo(['KAHUNA.RANGE', ...words, ...after]);
