@@ -34,7 +34,6 @@ import {
   snapshotInstalled,
 } from './following.ts';
 import { assertInvariants } from './invariants.ts';
-import { ENTRY_OVERHEAD_BYTES } from './log.ts';
 import { LEAVE_JOINT, objectionTo } from './membership.ts';
 import { NO_ENTRIES } from './messages.ts';
 import { ForwardedReads } from './read-index.ts';
@@ -153,15 +152,12 @@ export class RaftCore extends RaftView {
 
   /**
    * Appends an entry with `data`, which belongs to the core from now on. Returns its index, or 0 if it is refused: this
-   * node does not lead, is transferring leadership, or has more than `uncommittedBytesMax` uncommitted. The pair
-   * (index, term) identifies the proposal: if an entry of another term is committed at that index, the proposal is lost
-   * for good.
+   * node does not lead or is transferring leadership. The pair (index, term) identifies the proposal: if an entry of
+   * another term is committed at that index, the proposal is lost for good. The driver limits what is uncommitted.
    */
   propose(data: Uint8Array): LogIndex {
     const s = this.state;
     if (s.role !== 'leader' || s.transferTarget !== 0) return 0;
-    const bytes = s.uncommittedBytes + data.length + ENTRY_OVERHEAD_BYTES;
-    if (bytes > s.config.uncommittedBytesMax && s.uncommittedBytes > 0) return 0;
     return s.appendOwn(ENTRY_TYPES.normal, data);
   }
 

@@ -30,7 +30,6 @@ function assertRole(s: RaftState): void {
       if (s.vote !== s.id || !s.isTermDurable)
         violated(`leader ${s.id} of term ${s.term} without a durable vote of its own`);
       if (s.termStartIndex > s.log.lastIndex) violated('leader without an entry of its own term');
-      if (s.uncommittedBytes < 0) violated(`uncommitted bytes ${s.uncommittedBytes}`);
       return;
     case 'candidate':
       if (s.vote !== s.id || s.leader !== 0) violated(`candidate ${s.id} votes for ${s.vote}, follows ${s.leader}`);

@@ -16,7 +16,7 @@ import { Unstable } from './unstable.ts';
 import { violated } from './violation.ts';
 
 /** Bytes that an entry counts for in addition to its data. */
-export const ENTRY_OVERHEAD_BYTES = 16;
+const ENTRY_OVERHEAD_BYTES = 16;
 /** Unused slots at the front are freed once there are this many and they are half of the array. */
 const RELEASED_SLOTS_MIN = 1024;
 

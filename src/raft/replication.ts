@@ -206,10 +206,8 @@ export function countOwnLog(s: RaftState): void {
  * is committed by that.
  */
 export function advanceCommit(s: RaftState): void {
-  const before = s.log.commit;
   const index = Math.min(s.tracker.committedIndex(), s.commitLimit);
   if (index < s.termStartIndex || !s.log.commitTo(index)) return;
-  s.releaseBytes(before + 1, index);
   s.isPumpDue = true;
   releaseReads(s);
   const { conf, confIndex } = s.membership;

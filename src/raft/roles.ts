@@ -93,7 +93,6 @@ export function becomeLeader(s: RaftState): void {
   s.heartbeatElapsed = 0;
   s.transferTarget = 0;
   s.isLeaseBroken = false;
-  s.uncommittedBytes = 0;
   s.reads.reset();
   s.tracker.reset(s.membership.conf, s.log.lastIndex + 1);
   const self = s.tracker.get(s.id);

@@ -5,7 +5,7 @@
  */
 import { FORGOTTEN, type LogIndex, type NodeId, type Term } from '../base/ids.ts';
 import { decodeConfChange } from './conf-codec.ts';
-import { entryBytes, CoreLog } from './log.ts';
+import { CoreLog } from './log.ts';
 import { isVoterOf, Membership } from './membership.ts';
 import { draftMessage } from './messages.ts';
 import type { MessageDraft } from './messages.ts';
@@ -79,8 +79,6 @@ export class RaftState {
   readonly reads = new ReadQueue();
   /** First entry of this leader's term: earlier entries are committed only together with it (Raft §5.4.2). */
   termStartIndex: LogIndex = 0;
-  /** Bytes of uncommitted entries of this leader's term. */
-  uncommittedBytes = 0;
   /** The member that is to become leader; 0 = no transfer in progress. */
   transferTarget: NodeId = 0;
   transferElapsed = 0;
@@ -225,7 +223,6 @@ export class RaftState {
     const entry: Entry = { term: this.term, index: this.log.lastIndex + 1, type, data };
     this.log.push(entry);
     this.appendElapsed = 0;
-    this.uncommittedBytes += entryBytes(entry);
     this.isPumpDue = true;
     if (type === ENTRY_TYPES.confChange) this.adoptConfEntry(entry);
     return entry.index;
@@ -238,14 +235,6 @@ export class RaftState {
     this.tracker.reconfigure(this.membership.conf, entry.index);
     if (this.transferTarget !== 0 && !this.membership.conf.voters.includes(this.transferTarget))
       this.transferTarget = 0;
-  }
-
-  /** Leader: its entries up to `index` are committed, so their bytes do not count any more. */
-  releaseBytes(from: LogIndex, to: LogIndex): void {
-    for (let index = Math.max(from, this.termStartIndex); index <= to; index++) {
-      const entry = this.log.entryAt(index);
-      if (entry !== undefined) this.uncommittedBytes -= entryBytes(entry);
-    }
   }
 
   /**

@@ -173,8 +173,6 @@ export interface RaftConfig {
   readonly appendBytesMax: number;
   /** Maximum size of the entries in flight to one follower. */
   readonly inflightBytesMax: number;
-  /** Size of the leader's uncommitted entries beyond which `propose` refuses. */
-  readonly uncommittedBytesMax: number;
   /**
    * Uniform in 0 … 2^32 - 1; used for election jitter and to tell this start's forwarded reads from an earlier one's.
    */

@@ -32,7 +32,7 @@ const TICK_MS = 50;
 const CONF = { ...BLANK_CONF, voters: [1, 2, 3] };
 
 function coreOf(id: number): RaftCore {
-  const config = { ...DEFAULT_CONFIG, id, uncommittedBytesMax: Number.MAX_SAFE_INTEGER, randomU32: () => id };
+  const config = { ...DEFAULT_CONFIG, id, randomU32: () => id };
   const snapshot = { index: 0, term: 0, confState: CONF };
   return new RaftCore(config, { hardState: { term: 1, vote: 0, commit: 0 }, snapshot, entries: [], applied: 0 });
 }

@@ -29,7 +29,6 @@ export const DEFAULT_CONFIG: ScenarioConfig = {
   heartbeatTicks: 2,
   appendBytesMax: 1000,
   inflightBytesMax: 10_000,
-  uncommittedBytesMax: 10_000,
 };
 
 export class ScenarioGroup {

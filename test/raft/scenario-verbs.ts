@@ -32,7 +32,6 @@ const SETTINGS = [
   'idleHeartbeatTicks',
   'appendBytesMax',
   'inflightBytesMax',
-  'uncommittedBytesMax',
   'voteDelayTicks',
 ] as const;
 type Setting = (typeof SETTINGS)[number];

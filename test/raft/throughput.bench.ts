@@ -22,7 +22,6 @@ const config = {
   heartbeatTicks: 1,
   appendBytesMax: 1 << 20,
   inflightBytesMax: 16 << 20,
-  uncommittedBytesMax: 64 << 20,
   randomU32: () => 0,
 };
 const hardState = { term: 0, vote: 0, commit: 0 };

@@ -222,8 +222,6 @@ function makeCore(
     idleHeartbeatTicks: idleHeartbeatTicksOf(options.electionTicks),
     appendBytesMax: APPEND_BYTES_MAX,
     inflightBytesMax: INFLIGHT_BYTES_MAX,
-    // The partition limits uncommitted bytes before it evaluates.
-    uncommittedBytesMax: Number.MAX_SAFE_INTEGER,
     holdsCommitNotices: true,
     marksDeferrableAppends: true,
     isJointLeftByDriver: true,

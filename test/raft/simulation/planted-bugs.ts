@@ -118,7 +118,6 @@ const figureEight = (profile: Profile): Profile => ({
     heartbeatTicks: 1,
     appendBytesMax: 1,
     inflightBytesMax: 1,
-    uncommittedBytesMax: 1e9,
   },
   lossChance: 0.1,
   delayMax: 8,

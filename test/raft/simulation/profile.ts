@@ -85,7 +85,6 @@ export function drawProfile(seed: number): Profile {
       electionTicks,
       heartbeatTicks: electionTicks > 3 ? random.pick([1, 2]) : 1,
       ...drawWindow(random),
-      uncommittedBytesMax: random.pick([200, 65_536]),
       ...(isLeased ? { voteDelayTicks: electionTicks } : {}),
       ...drawNotices(seed, electionTicks),
     },
