@@ -4,10 +4,11 @@ import { assert } from '../../base/assert.ts';
 
 const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
 /**
- * LevelDB keeps 1,000 tables open, which at its default size of 2 MiB is 2 GB. With larger tables than these, a
- * compaction would outgrow the disk reserve (storage/space/sizes.ts).
+ * A compaction syncs each table at once, and the syncs of the Raft log queue behind it. With tables of 8 MiB, a lock
+ * takes half as long again during a bulk load (bench: compat/bench/growth). That outweighs the cost of opening tables
+ * again, of which LevelDB keeps 1,000 open.
  */
-const TABLES_PER_WRITE_BUFFER = 2;
+const TABLE_BYTES = 2 * 1024 * 1024;
 /** A compaction makes a system call for each block. At the default of 4 KiB, these take half of its CPU time. */
 const BLOCK_BYTES = 16 * 1024;
 
@@ -39,12 +40,11 @@ export function createDatabase(
   directory: string,
   options: { readonly cacheSize: number; readonly writeBufferSize: number; readonly multithreading?: boolean },
 ): Database {
-  const maxFileSize = Math.ceil(options.writeBufferSize / TABLES_PER_WRITE_BUFFER);
   const database = new Level<Uint8Array, Uint8Array>(directory, {
     ...ENCODING,
     compression: true,
     blockSize: BLOCK_BYTES,
-    maxFileSize,
+    maxFileSize: TABLE_BYTES,
     ...options,
   });
   assert(canCompact(database), 'level is not classic-level');
