@@ -10,6 +10,8 @@ import { waitFor } from '../../compat/harness/wait.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
 import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
+import { ReaderThreads } from '../../src/node/leveldb/reader-threads.ts';
+import { BYTES_PER_SYNC } from '../../src/node/leveldb/write-behind.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
 import { writeBatch } from '../../src/storage/data/key-value-store.ts';
@@ -31,8 +33,8 @@ describe('a store that exceeds its cache', () => {
   let store;
   let values: Buffer[];
 
-  async function open(): Promise<void> {
-    const sizes = { cacheBytes: CACHE_BYTES, writeBufferBytes: 64 * 1024, readerScript: READER };
+  async function open(writeBufferBytes = 64 * 1024): Promise<void> {
+    const sizes = { cacheBytes: CACHE_BYTES, writeBufferBytes, readerScript: READER };
     const platform = { disk: nodeDisk, process: new MemoryProcess(), log: silentLogger };
     ({ store } = await openPlatformStore({ directory, ...platform, ...sizes }));
   }
@@ -76,6 +78,28 @@ describe('a store that exceeds its cache', () => {
     assert.ok(endedCount < values.length);
     await store.close();
     await Promise.all([...reads, store.prefetch(ABSENT[0])]);
+  });
+
+  it('starts further reader threads one at a time, and only while reads wait', async () => {
+    const workers = [];
+    const noteWorker = (worker) => workers.push(worker);
+    process.on('worker', noteWorker);
+    const readers = new ReaderThreads({ script: READER, directory, threadCountMax: 3, log: silentLogger });
+    try {
+      while (!readers.isReady) await setImmediate();
+      await readers.prefetch(keyOf(0));
+      const counts = [workers.length];
+      const burst = () => Promise.all(Array.from({ length: 200 }, (_, i) => readers.prefetch(keyOf(i))));
+      const first = burst();
+      await setImmediate();
+      counts.push(workers.length);
+      await first;
+      while (workers.length < 3) await burst();
+      assert.deepEqual(counts, [1, 2]);
+    } finally {
+      process.off('worker', noteWorker);
+      await readers.close();
+    }
   });
 
   it('finds each key that was written before, during or after the scan of its filter', async () => {
@@ -139,8 +163,10 @@ describe('a store that exceeds its cache', () => {
 
   it('holds its first write-ahead file before LevelDB removes it', async function () {
     if (!existsSync('/proc/self/fd')) this.skip();
+    await store.close();
+    await open(2 * BYTES_PER_SYNC);
     const name = readdirSync(directory).find((one) => one.endsWith('.log'));
-    await add(40);
+    await add(1, BYTES_PER_SYNC);
     const isHeld = () => descriptorCount(join(directory, name)) === 2;
     await waitFor({ what: 'a second descriptor', timeoutMs: 10_000, everyMs: 20 }, isHeld);
   });

@@ -8,11 +8,14 @@
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rethrowIfBug } from '../../base/assert.ts';
+import { isWriteAheadName } from '../../storage/data/checkpoint.ts';
 
 const LOOK_MS = 250;
 const TABLE_OR_LOG = /^\d+\.(ldb|log)$/;
 
 export class HeldFiles {
+  /** The write-ahead files at the last look. */
+  writeAheadNames: readonly string[] = [];
   readonly #directory: string;
   readonly #countMax: number;
   readonly #files = new Map<string, FileHandle>();
@@ -35,8 +38,10 @@ export class HeldFiles {
 
   async #look(): Promise<void> {
     const names = (await readdir(this.#directory)).filter((name) => TABLE_OR_LOG.test(name));
+    this.writeAheadNames = names.filter(isWriteAheadName);
     // The newest files are replaced soonest.
-    await this.#hold(new Set(names.sort((a, b) => parseInt(b, 10) - parseInt(a, 10)).slice(0, this.#countMax)));
+    if (names.length > this.#countMax) names.sort((a, b) => parseInt(b, 10) - parseInt(a, 10));
+    await this.#hold(new Set(names.slice(0, this.#countMax)));
   }
 
   async #hold(names: ReadonlySet<string>): Promise<void> {

@@ -4,6 +4,8 @@
  * The library's `get` will not do. It registers a snapshot (platform-store.ts says why it must not), takes LevelDB's
  * mutex on the calling thread, and occupies the threads that sync the Raft log. So worker threads share the open
  * database, and call `getSync` (reader.ts).
+ *
+ * Starting a thread takes a tenth of a second of CPU time. So a further one starts only while reads wait for the others.
  */
 import { Worker } from 'node:worker_threads';
 import type { Logger } from '../../base/log.ts';
@@ -16,7 +18,7 @@ export interface ReaderOptions {
   /** It calls `serveReads`. */
   readonly script: URL;
   readonly directory: string;
-  readonly threadCount: number;
+  readonly threadCountMax: number;
   readonly log: Logger;
 }
 
@@ -26,13 +28,16 @@ interface Read {
 }
 
 export class ReaderThreads {
+  readonly #options: ReaderOptions;
   readonly #waiting: Read[] = [];
   /** The threads that have opened the database, with their reads in progress. */
   readonly #ready = new Map<Worker, readonly Read[]>();
   readonly #exits = new Map<Worker, Promise<void>>();
+  #isClosed = false;
 
   constructor(options: ReaderOptions) {
-    for (let i = 0; i < options.threadCount; i++) this.#start(options);
+    this.#options = options;
+    this.#start();
   }
 
   get isReady(): boolean {
@@ -46,7 +51,8 @@ export class ReaderThreads {
     });
   }
 
-  #start({ script, directory, log }: ReaderOptions): void {
+  #start(): void {
+    const { script, directory, log } = this.#options;
     const worker = new Worker(script, { workerData: directory, resourceLimits: { maxYoungGenerationSizeMb: 1 } });
     worker.on('message', () => {
       for (const { done } of this.#ready.get(worker) ?? []) done();
@@ -70,10 +76,14 @@ export class ReaderThreads {
       this.#ready.set(worker, reads);
       worker.postMessage(reads.map(({ key }) => key) satisfies ReadBatch);
     }
+    // No thread follows one that is still starting, or that has failed.
+    const mayGrow = this.#ready.size === this.#exits.size && this.#exits.size < this.#options.threadCountMax;
+    if (this.#waiting.length > 0 && mayGrow && !this.#isClosed) this.#start();
   }
 
   /** Resolves when no thread has the database open. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     for (const worker of this.#exits.keys()) worker.postMessage(null satisfies ReadBatch);
     await Promise.all(this.#exits.values());
   }

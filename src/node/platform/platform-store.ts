@@ -28,7 +28,6 @@ import { KahunaError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
-import { syncWriteAhead } from '../../storage/data/checkpoint.ts';
 import { isDataDamage, unreadableKey, unreadableStore } from '../../storage/data/damage.ts';
 import {
   type KeyValueStore,
@@ -134,31 +133,22 @@ export async function openPlatformStore(
   return { store, isTailTorn };
 }
 
-/** The kernel reports a failed write only once, so the next checkpoint would not learn of it. */
-function syncOrStop({ disk, directory, process }: PlatformStoreOptions): Promise<void> {
-  return syncWriteAhead(disk, directory).catch((error: unknown) =>
-    process.fatal('dataWrite', `a sync of the data store failed: ${describe(error)}`, error),
-  );
-}
-
 /** A batch has completed, and has added its keys to this filter. */
 type Written = (bytes: number, filter: KeyFilter | null) => void;
 
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
   readonly #gate = new WriteGate();
-  readonly #writeBehind: WriteBehind;
+  readonly #writeBehind = new WriteBehind(() => this.#syncWriteAhead());
   readonly #options: PlatformStoreOptions;
   #readers: ReaderThreads | null = null;
   #heldFiles: HeldFiles | null = null;
   #filter: KeyFilter | null = null;
   #levelZeroFiles = 0;
-  #writtenBytes = 0;
   #isClosing = false;
 
   constructor(database: Database, options: PlatformStoreOptions) {
     this.#options = options;
-    this.#writeBehind = new WriteBehind(() => syncOrStop(options));
     this.#database = database;
   }
 
@@ -187,16 +177,27 @@ class LevelStore implements KeyValueStore {
   async adaptToSize(): Promise<void> {
     const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
-    const threadCount = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
-    this.#readers ??= new ReaderThreads({ script, directory, log, threadCount });
-    this.#holdFiles();
+    const threadCountMax = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
+    this.#readers ??= new ReaderThreads({ script, directory, log, threadCountMax });
+    void this.#holdFiles().look();
     if (this.#filter?.needsRebuild !== false) this.#filter = new KeyFilter(this, cacheBytes * FILTER_SHARE);
   }
 
-  #holdFiles(): void {
-    if (this.#heldFiles !== null) return;
-    this.#heldFiles = new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax()));
-    void this.#heldFiles.look();
+  #holdFiles(): HeldFiles {
+    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax())));
+  }
+
+  /** A listing of the directory for each sync would take time in proportion to the size of the store. */
+  async #syncWriteAhead(): Promise<void> {
+    const { disk, directory, process } = this.#options;
+    const files = this.#holdFiles();
+    if (files.writeAheadNames.length === 0) await files.look();
+    try {
+      for (const name of files.writeAheadNames) await disk.syncFile(`${directory}/${name}`);
+    } catch (error) {
+      // The kernel reports a failed write only once, so the next checkpoint would not learn of it.
+      process.fatal('dataWrite', `a sync of the data store failed: ${describe(error)}`, error);
+    }
   }
 
   get writeRateMax(): number {
@@ -214,9 +215,6 @@ class LevelStore implements KeyValueStore {
     if (filter !== this.#filter) this.#filter?.scan();
     this.#writeBehind.written(bytes);
     if (this.#isClosing) return;
-    this.#writtenBytes += bytes;
-    // Even a small store removes a write-ahead file when its buffer is full.
-    if (2 * this.#writtenBytes > (this.#options.writeBufferBytes ?? WRITE_BUFFER_BYTES)) this.#holdFiles();
     const before = this.#levelZeroFiles;
     this.#levelZeroFiles = levelZeroFiles(this.#database);
     if (this.#levelZeroFiles !== before) void this.adaptToSize();
