@@ -14,7 +14,7 @@ import { durationMs, withServers } from './trial.ts';
 /** The nodes warm up after their start. */
 const SETTLE_MS = 11_000;
 
-const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory } = readOptions(
+const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory, fill } = readOptions(
   'npx tsx compat/bench/runtime-flags.ts',
   {
     flag: { default: 'heap-growing', doc: 'a part of the name of the flags to drop' },
@@ -23,6 +23,7 @@ const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory } = r
     seconds: { default: 4, doc: 'duration of the locks in a round' },
     writes: { default: 15_000, doc: 'SETs in a round' },
     keys: { default: 100_000, doc: 'keys among which they choose' },
+    fill: { default: 0, doc: 'SETs before the first round' },
     bytes: { default: 1_000, doc: 'size of their values' },
     clients: { default: 200, doc: 'clients that send them' },
     memory: { default: '', doc: 'the setting node-memory' },
@@ -40,23 +41,29 @@ function start(hasFlag: boolean): Promise<KahunaCluster> {
   });
 }
 
+async function sendSets(cluster: KahunaCluster, count: number): Promise<void> {
+  const { endpoint } = await cluster.untilLeader('lock');
+  const words = ['-p', endpoint.port, '-c', clients, '-n', count, '-r', keys, '-d', bytes, '-t', 'set', '--csv'];
+  await output(requireTool('redis-benchmark'), words.map(String));
+}
+
 /** Lower figures are better. */
 async function measure(cluster: KahunaCluster): Promise<Record<string, number>> {
   const { endpoint, process: leader } = await cluster.untilLeader('lock');
   const loop = await OpenLoop.connect(endpoint);
   const load = { lock: 'KAHUNA.LOCK', rate: 500, writes: 1_000, seconds } as const;
   const { tookMs } = await loop.run(load).finally(() => loop.close());
-  const words = ['-p', endpoint.port, '-c', clients, '-n', writes, '-r', keys, '-d', bytes, '-t', 'set', '--csv'];
   return {
     'lock p50, ms': percentile(tookMs, 0.5),
     'lock p99, ms': percentile(tookMs, 0.99),
-    'all SETs, ms': await durationMs(() => output(requireTool('redis-benchmark'), words.map(String))),
+    'all SETs, ms': await durationMs(() => sendSets(cluster, writes)),
     "leader's memory, MB": leader.memory().own / 2 ** 20,
   };
 }
 
 async function compare(clusters: readonly KahunaCluster[]): Promise<void> {
   const results: Record<string, number>[][] = [[], []];
+  if (fill > 0) for (const cluster of clusters) await sendSets(cluster, fill);
   await pause(SETTLE_MS);
   for (let round = 0; round < rounds; round++) for (const i of [0, 1]) results[i].push(await measure(clusters[i]));
   const rows = Object.keys(results[0][0]).map((name) => {

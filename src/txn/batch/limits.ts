@@ -1,10 +1,9 @@
-/**
- * Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. Most bound the
- * memory of a batch, or the delay that one member can cause the others. compat/bench/README.md shows the throughput
- * that the other limits gain.
- */
+/** Limits of batches, with unit and reason. None of them fails a request: it waits for a later attempt. */
 
-/** Requests in one batch. */
+// -------------------------------------------------------------------------------------------------------------
+// Bounds on the memory of a batch, and on the delay that one member can cause the others
+
+/** Requests in one batch. Each waits for the evaluation of all others. */
 export const MEMBERS_MAX = 128;
 /** Keys of a request that may join a batch or a renewal notice. A larger request would delay the others. */
 export const MEMBER_KEYS_MAX = 64;
@@ -23,11 +22,16 @@ export const MEMBER_SLICES_MAX = 10;
 export const MEMBER_ROUNDS_MAX = 32;
 /** After more conflicts a request continues alone, because another member may be causing all of them. */
 export const MEMBER_CONFLICTS_MAX = 4;
-/**
- * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it
- * blocks them: it may be waiting for a key or a partition that they do not need. It also bounds the commit delay.
- */
-export const QUEUE_WAIT_MS = 50;
+/** Contended keys that are noted within CONTENDED_MS. More make the oldest ones be forgotten earlier. */
+export const CONTENDED_KEYS_MAX = 4_096;
+/** Longer keys are not noted, to bound the memory; in bytes. */
+export const CONTENDED_KEY_BYTES_MAX = 1_024;
+/** A node with more requests than this forwards none. This bounds those that a silent coordinator can hold up. */
+export const INDEPENDENT_FORWARDED_MAX = 32;
+
+// -------------------------------------------------------------------------------------------------------------
+// Deadlines, which leave a request the time to continue alone
+
 /**
  * Time for which a batch waits in one partition for keys that only some of its members need, in command timeouts. It also
  * checks this often whether forwarded members must return.
@@ -40,13 +44,26 @@ export const FOREIGN_LOCK_TIMEOUTS = 0.25;
 export const TIME_LEFT_TIMEOUTS_MIN = 0.5;
 /** Time that a forwarded request leaves for its answer to reach the entry node, in command timeouts. */
 export const ANSWER_MARGIN_TIMEOUTS = 0.1;
-/** A key counts as contended for one to three times this long after the last sign of it, in ms. */
+/** Time within which a batch without common keys must be prepared, besides its round trips, in ms. */
+export const INDEPENDENT_PREPARE_MS = 250;
+
+// -------------------------------------------------------------------------------------------------------------
+// Tuning. Each constant has a row in compat/bench/README.md, which shows the throughput without it
+
+/**
+ * Time for which requests wait for the running attempt, in ms. After that they start a batch beside it, unless it
+ * blocks them: it may be waiting for a key or a partition that they do not need. It also bounds the commit delay.
+ */
+export const QUEUE_WAIT_MS = 50;
+/**
+ * A key counts as contended for one to three times this long after the last sign of it, in ms. Requests for it are
+ * forwarded (row "Forwarding").
+ */
 export const CONTENDED_MS = 500;
-/** Contended keys that are noted within that time. More make the oldest ones be forgotten earlier. */
-export const CONTENDED_KEYS_MAX = 4_096;
-/** Longer keys are not noted, to bound the memory; in bytes. */
-export const CONTENDED_KEY_BYTES_MAX = 1_024;
-/** Requests that may be under way at a node before further ones share a commit even without common keys. */
+/**
+ * Requests that may be under way at a node before further ones share a commit even without common keys. See the row
+ * "Batches without a common key".
+ */
 export const INDEPENDENT_RUNNING_MAX = 4;
 /**
  * With round trips above this time, in ms, that number grows in proportion, because requests that wait for a distant
@@ -54,11 +71,10 @@ export const INDEPENDENT_RUNNING_MAX = 4;
  * after the same time, which keeps that rate (bench: compat/bench/distance.ts, writers).
  */
 export const INDEPENDENT_ROUND_TRIP_MS = 10;
-/** A node with more requests stays busy for this long, in ms, because it is idle for a moment after each batch. */
+/**
+ * A node with more requests stays busy for this long, in ms, because it is idle for a moment after each batch. See the
+ * row "Counting a node as busy".
+ */
 export const BUSY_MS = 250;
-/** A node with more requests than this forwards none. This bounds those that a silent coordinator can hold up. */
-export const INDEPENDENT_FORWARDED_MAX = 32;
-/** Time within which their batch must be prepared, besides its round trips, in ms. */
-export const INDEPENDENT_PREPARE_MS = 250;
-/** Time for which they form no batches after one has failed, or are not forwarded after that was useless, in ms. */
+/** Time without such batches after one has failed, or without their forwarding after it was useless, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;
