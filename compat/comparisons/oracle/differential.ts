@@ -4,7 +4,8 @@ import type { Deployment } from '../../harness/deployment.ts';
 import { type Frame, printable } from '../../harness/resp.ts';
 import { differenceOf, EventListener } from './events.ts';
 import { SCRIPTS, sha1 } from './generators/scripts.ts';
-import { byErrorCode, compareFrames, type Comparison, comparisonFor, inTransaction, sameKind } from './comparison.ts';
+import { byErrorCode, compareFrames, type Comparison, inTransaction, sameKind } from './comparators.ts';
+import { comparisonFor } from './comparison.ts';
 import { NoReply, Side } from './side.ts';
 import { type ClientIndex, type CommandStep, formatArgs, type ScanStep, type Step, type Stream } from './steps.ts';
 
