@@ -49,12 +49,12 @@ export function pump(s: RaftState): void {
     if (self !== undefined) self.ackedRound = s.reads.round;
   }
   if (isRoundStarting || s.isPumpDue) {
+    s.isPumpDue = false;
     for (const peer of s.tracker.peers) {
       pumpPeer(s, peer, isRoundStarting && (witness === undefined || witness === peer));
     }
   }
   s.isHeartbeatDue = false;
-  s.isPumpDue = false;
   s.isNoticeDue = false;
   if (isRoundStarting) releaseReads(s);
 }
@@ -62,18 +62,29 @@ export function pump(s: RaftState): void {
 function pumpPeer(s: RaftState, peer: Progress, isAsked: boolean): void {
   if (peer.isResendDue && !s.log.hasTerm(peer.next - 1)) peer.becomeProbe();
   if (peer.isResendDue) sendAppend(s, peer, NO_ENTRIES);
-  while (peer.isReady && peer.next <= s.log.lastIndex) {
-    if (peer.needsSnapshot || !s.log.hasTerm(peer.next - 1)) {
-      sendSnapshot(s, peer);
-      break;
-    }
-    const entries = s.log.slice(peer.next, s.config.appendBytesMax);
-    // A probe may have to be repeated, and gets the same answer without entries.
-    const isTooLong = peer.state === 'probe' && bytesOf(entries) > PROBE_BYTES_MAX;
-    sendAppend(s, peer, isTooLong ? NO_ENTRIES : entries);
-  }
+  if (mayTakeEntries(s, peer)) sendNext(s, peer);
   if (isAsked) sendHeartbeat(s, peer, s.reads.round);
   else if (isNoticeOwed(s, peer)) sendHeartbeat(s, peer, 0);
+}
+
+function mayTakeEntries(s: RaftState, peer: Progress): boolean {
+  return peer.isReady && peer.next <= s.log.lastIndex;
+}
+
+/**
+ * A member gets one append with each Ready. Encoding all that may be in flight would stop the leader's other work for
+ * a tenth of a second whenever a follower returns (bench: compat/bench/growth).
+ */
+function sendNext(s: RaftState, peer: Progress): void {
+  if (peer.needsSnapshot || !s.log.hasTerm(peer.next - 1)) {
+    sendSnapshot(s, peer);
+    return;
+  }
+  const entries = s.log.slice(peer.next, s.config.appendBytesMax);
+  // A probe may have to be repeated, and gets the same answer without entries.
+  const isTooLong = peer.state === 'probe' && bytesOf(entries) > PROBE_BYTES_MAX;
+  sendAppend(s, peer, isTooLong ? NO_ENTRIES : entries);
+  if (mayTakeEntries(s, peer)) s.isPumpDue = true;
 }
 
 /**
@@ -85,7 +96,7 @@ function isNoticeOwed(s: RaftState, peer: Progress): boolean {
 
 /** Something must be sent to this member now, even if no more is proposed. */
 function isOwed(s: RaftState, peer: Progress): boolean {
-  return peer.isResendDue || (peer.isReady && peer.next <= s.log.lastIndex) || isNoticeOwed(s, peer);
+  return peer.isResendDue || mayTakeEntries(s, peer) || isNoticeOwed(s, peer);
 }
 
 function sendAppend(s: RaftState, peer: Progress, entries: readonly Entry[]): void {

@@ -1,5 +1,6 @@
 /** When a leader stops sending kept entries. test/node/absent-follower.slow.test.ts tests whole clusters. */
 import assert from 'node:assert/strict';
+import { ByteWriter } from '../../src/base/bytes.ts';
 import { Backlog } from '../../src/cluster/snapshots/backlog.ts';
 import { Progress } from '../../src/raft/progress.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
@@ -26,7 +27,7 @@ async function startSending() {
     platform: { clock: time, timers: time },
     log: { info: ignore },
     transport: {
-      begin: () => ({ u32: ignore, bytes: ignore }),
+      begin: () => new ByteWriter(),
       end: () => (sending.sentMs = time.monotonicMs()),
       flush: ignore,
       isBusy: () => time.monotonicMs() < sending.sentMs + 50,

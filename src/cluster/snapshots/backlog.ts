@@ -26,7 +26,7 @@ import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { BATCH_BYTES_MAX, LOG_BYTES_MAX } from '../../partition/limits.ts';
 import { memoryOf } from '../../partition/replica/log-window.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { decodeMessage } from '../../raft/codec.ts';
+import { decodeMessage, encodeMessage } from '../../raft/codec.ts';
 import { draftMessage } from '../../raft/messages.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import { type Entry, MESSAGE_TYPES, type Message } from '../../raft/types.ts';
@@ -290,7 +290,7 @@ export class Backlog {
     if (writer === null) return;
     const before = entries.findLast((entry) => entry.index <= match) ?? { index, term: logTerm };
     writer.u32(replica.group);
-    writer.bytes(encodedMessage(this.#appendOf(before, entries.slice(before.index - index))));
+    encodeMessage(this.#appendOf(before, entries.slice(before.index - index)), writer);
     transport.end(this.#to);
     transport.flush();
   }
