@@ -6,7 +6,8 @@
  *
  * Idea. The node keeps only as many requests in flight as are answered quickly (flight-limit.ts). The others stay in
  * their sockets, where they cost nothing and have no deadline, and their clients take turns (waiting-clients.ts). All
- * queues within the cluster are then short, whatever the load.
+ * queues within the cluster are then short, whatever the load. Large requests wait in the same way for memory
+ * (flight-memory.ts), in a queue of their own, so that short ones pass them.
  *
  * A request may also be slow because it waits for a locked key or for a leader. It must not keep other clients out, so
  * it is *overdue* after one or two periods, and then holds back only clients that have overdue requests themselves.
@@ -19,7 +20,7 @@ import type { Cluster } from '../../cluster/api.ts';
 import { errorOf, type Reply } from '../../resp/reply.ts';
 import type { TickMember, TickQueue } from '../session/tick-queue.ts';
 import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
-import { LARGE_BYTES, LargeRequests } from './large-requests.ts';
+import { FlightMemory, LARGE_BYTES } from './flight-memory.ts';
 import { WaitingClients } from './waiting-clients.ts';
 
 /** A request weighs 1, and 1 more for each of these bytes. Leaders queue longer writes apart from the others. */
@@ -34,7 +35,7 @@ const TURN_MAX = 64;
 const TURNS_SLICE_MS = 2;
 /** The node is overloaded if a client has waited for this many target latencies. */
 const OVERLOADED_TARGETS = 3;
-/** These errors show no progress. A waiting client is refused only if the cluster makes none for `command-timeout`. */
+/** These errors show no progress. */
 const UNSERVED = /^(TRYAGAIN|UNCERTAIN|CLUSTERDOWN) /;
 
 /** `later`: the client gets a call of `takeTurn`. `afterReplies`: it asks again when its requests are answered. */
@@ -69,6 +70,8 @@ export interface AdmissionHost {
   readonly live: { readonly commandTimeoutMs: number; readonly clientBytesMax: number };
 }
 
+type Queue = WaitingClients<Applicant>;
+
 export class Admission implements TickMember {
   isMarked = false;
   readonly limit = new FlightLimit();
@@ -77,8 +80,9 @@ export class Admission implements TickMember {
   refusedCount = 0;
   readonly #host: AdmissionHost;
   readonly #alarm: Alarm;
-  readonly #waiting = new WaitingClients<Applicant>(TURN_MAX);
-  readonly #large: LargeRequests;
+  readonly #memory: FlightMemory;
+  readonly #waiting: Queue;
+  readonly #waitingForMemory: Queue;
   #period = new Period(0);
   #lastPeriod = new Period(0);
   /** Where the request that was admitted last is to be counted. */
@@ -90,19 +94,21 @@ export class Admission implements TickMember {
 
   constructor(host: AdmissionHost) {
     this.#host = host;
-    this.#large = new LargeRequests(host);
+    this.#memory = new FlightMemory(host.live);
+    this.#waiting = new WaitingClients(host, TURN_MAX);
+    this.#waitingForMemory = new WaitingClients(host, LARGE_BYTES);
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => host.tickQueue.mark(this) });
   }
 
   get waitingCount(): number {
-    return this.#waiting.count + this.#large.waitingCount;
+    return this.#waiting.count + this.#waitingForMemory.count;
   }
 
   /** True if any request of this size may start. Otherwise the caller must `ask`. */
   hasRoom(nowMs: number, bytes: number): boolean {
     if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
     this.#nextTally = this.#period;
-    if (bytes >= LARGE_BYTES && this.#large.isContended) return false;
+    if (this.#lacksMemory(bytes)) return false;
     return (
       this.#totalWeight < this.limit.weight && this.#room() > 0 && this.#waiting.count === 0 && this.#turn === null
     );
@@ -111,12 +117,13 @@ export class Admission implements TickMember {
   /** `isUrgent`: the request renews or releases a lock. */
   ask(client: Applicant, isUrgent: boolean, bytes: number): Verdict {
     const turn = this.#turn?.client === client ? this.#turn : null;
-    if (turn?.isRefusal === true) {
+    // A request that has waited for memory does not wait for a turn as well.
+    if (turn !== null && (turn.isRefusal || turn.queue === this.#waitingForMemory)) {
       this.#turn = null;
-      this.refusedCount++;
-      return 'refused';
+      if (turn.isRefusal) this.refusedCount++;
+      return turn.isRefusal ? 'refused' : 'now';
     }
-    if (bytes >= LARGE_BYTES && this.#large.isContended) return this.#askForMemory(client);
+    if (this.#lacksMemory(bytes)) return this.#enqueue(this.#waitingForMemory, client);
     const passedWeight = this.#period.passed.weight + this.#lastPeriod.passed.weight;
     if (passedWeight < this.#reserveFor(client, isUrgent)) {
       this.#nextTally = this.#period.passed;
@@ -130,18 +137,19 @@ export class Admission implements TickMember {
       turn.weight++;
       return 'now';
     }
-    if (turn === null) this.delayedCount++;
-    this.#waiting.add(client, this.#host.platform.clock.monotonicMs());
-    this.#host.tickQueue.mark(this);
-    return 'later';
+    return this.#enqueue(this.#waiting, client);
   }
 
-  /** A request that has waited for memory does not wait for a turn as well. */
-  #askForMemory(client: Applicant): Verdict {
-    const verdict = this.#large.ask(client);
-    if (verdict === 'later') this.delayedCount++;
-    if (verdict === 'refused') this.refusedCount++;
-    return verdict;
+  #lacksMemory(bytes: number): boolean {
+    if (bytes < LARGE_BYTES) return false;
+    return this.#waitingForMemory.count > 0 || !this.#memory.hasRoom(this.#nowMs());
+  }
+
+  #enqueue(queue: Queue, client: Applicant): 'later' {
+    if (this.#turn?.client !== client || this.#turn.queue !== queue) this.delayedCount++;
+    queue.add(client, this.#nowMs());
+    this.#host.tickQueue.mark(this);
+    return 'later';
   }
 
   /** This request may pass the waiting clients while those that have done so weigh less than the result. */
@@ -161,7 +169,7 @@ export class Admission implements TickMember {
     request.tally = this.#nextTally;
     request.tally.weight += weight;
     this.#totalWeight += weight;
-    this.#large.started(request.bytes);
+    if (request.bytes >= LARGE_BYTES) this.#memory.bytes += request.bytes;
     this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight());
     if (this.#turn !== null) this.#turn.weight += weight - 1;
   }
@@ -171,9 +179,9 @@ export class Admission implements TickMember {
     const weight = weightOf(request);
     this.#period.answeredWeight += weight;
     if (this.waitingCount > 0 && !UNSERVED.test(errorOf(reply)?.text ?? '')) {
-      const nowMs = this.#host.platform.clock.monotonicMs();
+      const nowMs = this.#nowMs();
       this.#waiting.noteProgress(nowMs);
-      if (request.bytes >= LARGE_BYTES) this.#large.noteProgress(nowMs);
+      if (request.bytes >= LARGE_BYTES) this.#waitingForMemory.noteProgress(nowMs);
     }
     this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
     this.#uncount(request, request.bytes >= LARGE_BYTES && errorOf(reply)?.text.startsWith('TRYAGAIN') === true);
@@ -191,7 +199,9 @@ export class Admission implements TickMember {
   /** These counts cannot wait for `ended`, because cancelled work may never end. */
   #uncount(request: Admitted, mustBackOff: boolean): void {
     this.#totalWeight -= weightOf(request);
-    this.#large.ended(request.bytes, mustBackOff);
+    if (request.bytes < LARGE_BYTES) return;
+    this.#memory.ended(request.bytes, this.#nowMs(), mustBackOff);
+    if (this.#waitingForMemory.count > 0) this.#host.tickQueue.mark(this);
   }
 
   ended(request: Admitted): void {
@@ -204,41 +214,48 @@ export class Admission implements TickMember {
   /** The client's connection has ended. */
   forget(client: Applicant): void {
     this.#waiting.delete(client);
-    this.#large.forget(client);
-    if (this.#waiting.count === 0) this.#alarm.cancel();
+    this.#waitingForMemory.delete(client);
+    if (this.waitingCount === 0) this.#alarm.cancel();
   }
 
   /** Gives out turns while there is room. */
   endOfTick(): boolean {
-    const { platform, live } = this.#host;
-    const nowMs = platform.clock.monotonicMs();
+    const nowMs = this.#nowMs();
     if (nowMs >= this.#periodEndMs()) this.#beginPeriod(nowMs);
-    this.#waiting.noteProgress(this.#host.cluster.load.progressMs);
-    for (const client of this.#waiting.stalledBefore(nowMs - live.commandTimeoutMs)) this.#giveTurn(client, true);
+    const large = this.#waitingForMemory;
+    for (let client = large.next(nowMs); client && this.#memory.hasRoom(nowMs); client = large.next(nowMs))
+      this.#giveTurn(large, client, false);
+    for (const queue of [large, this.#waiting])
+      for (const client of queue.toRefuse(nowMs)) this.#giveTurn(queue, client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
-    for (let left = this.limit.weight; left > 0 && platform.clock.monotonicMs() - nowMs < TURNS_SLICE_MS; ) {
-      // A client that is ahead of its share must not be refused while the others catch up.
-      const client = this.#waiting.next(nowMs - live.commandTimeoutMs / 2);
-      if (client === undefined) return false;
-      if (this.#room() <= 0) {
-        this.#alarm.at(this.#periodEndMs());
-        return false;
-      }
-      left -= this.#giveTurn(client, false);
+    for (let left = this.limit.weight; left > 0 && this.#room() > 0 && this.#nowMs() - nowMs < TURNS_SLICE_MS; ) {
+      const client = this.#waiting.next(nowMs);
+      if (client === undefined) break;
+      left -= this.#giveTurn(this.#waiting, client, false);
     }
-    return this.#waiting.count > 0;
+    return this.#wakeLater(nowMs);
+  }
+
+  /** True if a client can have its turn in the next tick. A turn may have moved its client to the other queue. */
+  #wakeLater(nowMs: number): boolean {
+    const [short, large] = [this.#waiting, this.#waitingForMemory];
+    if ((short.count > 0 && this.#room() > 0) || (large.count > 0 && this.#memory.hasRoom(nowMs))) return true;
+    if (short.count > 0) this.#alarm.at(this.#periodEndMs());
+    if (large.count > 0) this.#alarm.at(Math.min(large.refusalMs + 1, this.#memory.backoffEndMs));
+    return false;
   }
 
   /** Returns the weight that the client has started. */
-  #giveTurn(client: Applicant, isRefusal: boolean): number {
+  #giveTurn(queue: Queue, client: Applicant, isRefusal: boolean): number {
     const answered = Math.max(this.#period.answeredWeight, this.#lastPeriod.answeredWeight);
     // All waiting clients should get a turn within one period. Only a reply shows that one of them has left.
-    const weightMax = Math.min(TURN_MAX, answered / this.#waiting.count);
-    const turn = { client, isRefusal, weight: 0, weightMax };
+    const weightMax = Math.min(TURN_MAX, answered / queue.count);
+    const turn = { queue, client, isRefusal, weight: 0, weightMax };
     this.#turn = turn;
-    this.#waiting.serve(client, () => {
+    queue.serve(client, () => {
+      const bytesBefore = this.#memory.bytes;
       client.takeTurn();
-      return turn.weight;
+      return queue === this.#waiting ? turn.weight : Math.max(0, this.#memory.bytes - bytesBefore);
     });
     this.#turn = null;
     return turn.weight;
@@ -251,6 +268,10 @@ export class Admission implements TickMember {
 
   #room(): number {
     return this.limit.weight - this.#recentWeight();
+  }
+
+  #nowMs(): number {
+    return this.#host.platform.clock.monotonicMs();
   }
 
   #periodEndMs(): number {
@@ -272,6 +293,7 @@ export class Admission implements TickMember {
 }
 
 interface Turn {
+  readonly queue: Queue;
   readonly client: Applicant;
   /** The client has waited for too long, and its request gets an error. */
   readonly isRefusal: boolean;

@@ -1,4 +1,8 @@
-/** The clients that wait for admission. Users share the turns equally, and so do the connections of each user. */
+/**
+ * The clients that wait for admission. Users share the turns equally, and so do the connections of each user. A client
+ * is refused only if the cluster makes no progress for `command-timeout`.
+ */
+import type { Cluster } from '../../cluster/api.ts';
 import { FairQueue } from './fair-queue.ts';
 
 interface Wait {
@@ -7,7 +11,13 @@ interface Wait {
   readonly sinceMs: number;
 }
 
+export interface WaitingHost {
+  readonly cluster: Pick<Cluster, 'load'>;
+  readonly live: { readonly commandTimeoutMs: number };
+}
+
 export class WaitingClients<Client extends { readonly user: object }> {
+  readonly #host: WaitingHost;
   readonly #headStart: number;
   readonly #users: FairQueue<object>;
   readonly #clientsByUser = new WeakMap<object, FairQueue<Client>>();
@@ -16,7 +26,8 @@ export class WaitingClients<Client extends { readonly user: object }> {
   #turnCount = 0;
   #progressMs = Number.NEGATIVE_INFINITY;
 
-  constructor(headStart: number) {
+  constructor(host: WaitingHost, headStart: number) {
+    this.#host = host;
     this.#headStart = headStart;
     this.#users = new FairQueue(headStart);
   }
@@ -25,20 +36,21 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return this.#waits.size;
   }
 
-  /** The cluster has served a request or advanced long work, so the clients that wait will get their turns. */
-  noteProgress(atMs: number): void {
-    this.#progressMs = Math.max(this.#progressMs, atMs);
+  /** The cluster has served a request, so the clients that wait will get their turns. */
+  noteProgress(nowMs: number): void {
+    this.#progressMs = nowMs;
   }
 
-  /** The monotonic ms since which some client has waited without any progress; Infinity if none waits. */
-  get stalledSinceMs(): number {
+  /** The monotonic time after which the oldest client is refused; Infinity if none waits. */
+  get refusalMs(): number {
+    const { cluster, live } = this.#host;
     const [oldest] = this.#waits.values();
-    return Math.max(this.#progressMs, oldest?.sinceMs ?? Number.POSITIVE_INFINITY);
+    const sinceMs = oldest?.sinceMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(sinceMs, this.#progressMs, cluster.load.progressMs) + live.commandTimeoutMs;
   }
 
-  /** The clients that have waited without any progress since before this monotonic time. */
-  stalledBefore(timeMs: number): readonly Client[] {
-    return this.#progressMs < timeMs ? this.olderThan(timeMs) : [];
+  toRefuse(nowMs: number): readonly Client[] {
+    return this.refusalMs < nowMs ? this.olderThan(nowMs - this.#host.live.commandTimeoutMs) : [];
   }
 
   /** The client that is furthest behind its share. */
@@ -47,10 +59,14 @@ export class WaitingClients<Client extends { readonly user: object }> {
     return user === undefined ? undefined : this.#clientsOf(user).first;
   }
 
-  /** As `first`, but every other turn goes to the oldest client if that has waited since before this monotonic time. */
-  next(timeMs: number): Client | undefined {
+  /**
+   * As `first`, but every other turn goes to the oldest client if that has waited for half of the timeout. A client that
+   * is ahead of its share must not be refused while the others catch up.
+   */
+  next(nowMs: number): Client | undefined {
     const [oldest] = this.#waits;
-    return this.#turnCount % 2 === 0 && oldest !== undefined && oldest[1].sinceMs < timeMs ? oldest[0] : this.first;
+    const isOld = oldest !== undefined && oldest[1].sinceMs < nowMs - this.#host.live.commandTimeoutMs / 2;
+    return isOld && this.#turnCount % 2 === 0 ? oldest[0] : this.first;
   }
 
   /** The clients that have been waiting since before this monotonic time. */
