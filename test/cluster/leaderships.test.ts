@@ -51,9 +51,9 @@ function setUp(match: number, zones = '') {
   } as unknown as LeadershipsHost);
   messenger.linkUp(1);
   messenger.linkUp(3);
-  const checkAt = (ms: number) => {
+  const checkAt = (ms: number, lags = []) => {
     nowMs = ms;
-    leaderships.moveToPreferred();
+    leaderships.moveToPreferred({ all: lags });
     return handedTo;
   };
   return { leaderships, handedTo, checkAt };
@@ -64,6 +64,15 @@ describe('leaderships', () => {
     const { checkAt } = setUp(5_000);
     assert.deepEqual(checkAt(10_000), []);
     assert.deepEqual(checkAt(20_000), [1]);
+  });
+
+  it('wait until the preferred node has had the time to apply what it missed, in any partition', () => {
+    for (const phase of ['receiving the log', 'applying the log']) {
+      const { checkAt } = setUp(5_000);
+      assert.deepEqual(checkAt(20_000, [{ group: 2, node: 1, phase }]), []);
+      assert.deepEqual(checkAt(21_000), []);
+      assert.deepEqual(checkAt(24_000, [{ group: 1, node: 3, phase }]), [1]);
+    }
   });
 
   it('go to the preferred zone at a shutdown only if its node has caught up', async () => {

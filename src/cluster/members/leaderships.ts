@@ -17,6 +17,7 @@ import { type FollowerProgress, hasCaughtUp } from '../../raft/progress.ts';
 import type { Discovery } from '../api.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
+import type { ReplicaLag } from '../status.ts';
 import { ephemeralVoters, type LiveTopology, type TopologyPartition } from '../topology.ts';
 import type { Colocation } from './colocation.ts';
 import type { DiskReports } from './health/disk-reports.ts';
@@ -31,7 +32,10 @@ const SHUTTING_DOWN = defineMessage({ name: 'shuttingDown', kind: 60, since: 3, 
 
 /** Time between two checks whether a preferred node can take over, in ms. */
 const MOVE_GAP_MS = 1_000;
-/** A preferred leader must have been connected for this long before leadership is handed to it, in ms. */
+/**
+ * A preferred leader must have been connected, and have kept up with its logs, for this long, in ms. One that has just
+ * received what it missed has yet to apply that, and could not serve.
+ */
 const PREFERRED_AFTER_MS = 3_000;
 /**
  * Time between two attempts for a group, in ms. During a failed attempt no node serves, and the preferred node may be
@@ -63,7 +67,8 @@ export interface LeadershipsHost {
 
 export class Leaderships {
   readonly #host: LeadershipsHost;
-  readonly #upSinceMs = new Map<NodeId, number>();
+  /** For each connected node, when it has connected or was last seen catching up. */
+  readonly #steadySinceMs = new Map<NodeId, number>();
   #lastMoveMs = 0;
   #rankOf: ZoneRank = () => 0;
   /** When leadership may be handed to the preferred node again, by group. */
@@ -74,9 +79,9 @@ export class Leaderships {
   constructor(host: LeadershipsHost) {
     this.#host = host;
     const { messenger } = host;
-    messenger.onLinkUp((node) => this.#upSinceMs.set(node, this.#nowMs()));
-    messenger.onLinkDown((node) => this.#upSinceMs.delete(node));
-    messenger.on(SHUTTING_DOWN, (from) => this.#upSinceMs.delete(from));
+    messenger.onLinkUp((node) => this.#steadySinceMs.set(node, this.#nowMs()));
+    messenger.onLinkDown((node) => this.#steadySinceMs.delete(node));
+    messenger.on(SHUTTING_DOWN, (from) => this.#steadySinceMs.delete(from));
   }
 
   isFit(node: NodeId): boolean {
@@ -140,7 +145,7 @@ export class Leaderships {
   #successorsOf({ core, commitIndex }: Replica): readonly FollowerProgress[] {
     return core
       .followers()
-      .filter(({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#upSinceMs.has(id))
+      .filter(({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#steadySinceMs.has(id))
       .filter(({ id }) => core.confState.voters.includes(id))
       .sort(this.#bestFirst(commitIndex));
   }
@@ -162,10 +167,14 @@ export class Leaderships {
   }
 
   /** Hands leadership to the preferred nodes that can take it; checks at most once in MOVE_GAP_MS. */
-  moveToPreferred(): void {
+  moveToPreferred(lags: { readonly all: readonly ReplicaLag[] }): void {
     const now = this.#nowMs();
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
+    for (const { node, phase } of lags.all) {
+      const lacksEntries = phase === 'receiving the log' || phase === 'applying the log';
+      if (lacksEntries && this.#steadySinceMs.has(node)) this.#steadySinceMs.set(node, now);
+    }
     const { node, leaderZones, topology, replicas } = this.#host;
     this.#rankOf = zoneRanks(leaderZones(), topology.list.nodes);
     const partitions = new Map(topology.partitions.map((partition) => [partition.id, partition]));
@@ -202,8 +211,8 @@ export class Leaderships {
   }
 
   #canTakeOver(replica: Replica, node: NodeId): boolean {
-    const upMs = this.#nowMs() - (this.#upSinceMs.get(node) ?? Number.POSITIVE_INFINITY);
-    if (upMs < PREFERRED_AFTER_MS || !this.#canServeAtOnce(node)) return false;
+    const steadyMs = this.#nowMs() - (this.#steadySinceMs.get(node) ?? Number.POSITIVE_INFINITY);
+    if (steadyMs < PREFERRED_AFTER_MS || !this.#canServeAtOnce(node)) return false;
     return this.#successorsOf(replica).some(
       (follower) => follower.id === node && hasCaughtUp(follower, replica.commitIndex),
     );
@@ -231,7 +240,7 @@ export class Leaderships {
   async handOver(timeoutMs: number): Promise<void> {
     const { replicas, messenger, platform } = this.#host;
     // Otherwise the other nodes would hand leaderships back while clients are drained.
-    for (const node of this.#upSinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
+    for (const node of this.#steadySinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
     messenger.flush();
     const deadline = this.#nowMs() + timeoutMs;
     const handedOverIn = new Map<GroupId, Term>();
@@ -240,12 +249,12 @@ export class Leaderships {
       const led = [...replicas.values()].filter(
         (replica) => replica.role === 'leader' && replica.core.confState.voters.length > 1 && !hasComeBack(replica),
       );
-      if (led.length === 0 || this.#nowMs() >= deadline || this.#upSinceMs.size === 0) return;
+      if (led.length === 0 || this.#nowMs() >= deadline || this.#steadySinceMs.size === 0) return;
       for (const replica of led) {
         if (!replica.isServing) continue;
         const target = replica.core
           .followers()
-          .filter(({ id }) => this.#upSinceMs.has(id) && replica.core.confState.voters.includes(id))
+          .filter(({ id }) => this.#steadySinceMs.has(id) && replica.core.confState.voters.includes(id))
           .sort(this.#bestFirst(replica.commitIndex))[0];
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
