@@ -6,7 +6,7 @@ import { Leaderships, type LeadershipsHost } from '../../src/cluster/members/lea
 import { LinkDouble } from './link-double.ts';
 
 /** Node 2 leads. Node 1 is the preferred one, and has the log up to `match`. */
-function setUp(match: number, zones = '') {
+function setUp(match: number, zones = '', pinned = []) {
   let nowMs = 0;
   const handedTo: number[] = [];
   const replica = {
@@ -43,7 +43,7 @@ function setUp(match: number, zones = '') {
     platform: { clock: { monotonicMs: () => nowMs }, timers: { after: (_ms, end) => end() } },
     topology: {
       partitions: [{ id: 1, replicas: [1, 2, 3] }],
-      list: { nodes: [1, 2, 3].map((id) => ({ id, zone: `z${id}` })) },
+      list: { pinned, nodes: [1, 2, 3].map((id) => ({ id, zone: `z${id}` })) },
     },
     leaderZones: () => zones,
     discovery: { appointment: { epoch: 0, node: 0 } },
@@ -73,6 +73,13 @@ describe('leaderships', () => {
       assert.deepEqual(checkAt(21_000), []);
       assert.deepEqual(checkAt(24_000, [{ group: 1, node: 3, phase }]), [1]);
     }
+  });
+
+  it('go to the node that an operator has chosen while only its other replicas catch up', () => {
+    const { checkAt } = setUp(5_000, '', [1]);
+    const phase = 'receiving the log';
+    assert.deepEqual(checkAt(20_000, [{ group: 1, node: 1, phase }]), []);
+    assert.deepEqual(checkAt(24_000, [{ group: 2, node: 1, phase }]), [1]);
   });
 
   it('go to the preferred zone at a shutdown only if its node has caught up', async () => {

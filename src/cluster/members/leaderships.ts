@@ -67,8 +67,9 @@ export interface LeadershipsHost {
 
 export class Leaderships {
   readonly #host: LeadershipsHost;
-  /** For each connected node, when it has connected or was last seen catching up. */
-  readonly #steadySinceMs = new Map<NodeId, number>();
+  readonly #connectedSinceMs = new Map<NodeId, number>();
+  /** The replicas that were seen catching up within PREFERRED_AFTER_MS. */
+  #recentLags: readonly (ReplicaLag & { readonly seenMs: number })[] = [];
   #lastMoveMs = 0;
   #rankOf: ZoneRank = () => 0;
   /** When leadership may be handed to the preferred node again, by group. */
@@ -79,9 +80,9 @@ export class Leaderships {
   constructor(host: LeadershipsHost) {
     this.#host = host;
     const { messenger } = host;
-    messenger.onLinkUp((node) => this.#steadySinceMs.set(node, this.#nowMs()));
-    messenger.onLinkDown((node) => this.#steadySinceMs.delete(node));
-    messenger.on(SHUTTING_DOWN, (from) => this.#steadySinceMs.delete(from));
+    messenger.onLinkUp((node) => this.#connectedSinceMs.set(node, this.#nowMs()));
+    messenger.onLinkDown((node) => this.#connectedSinceMs.delete(node));
+    messenger.on(SHUTTING_DOWN, (from) => this.#connectedSinceMs.delete(from));
   }
 
   isFit(node: NodeId): boolean {
@@ -145,7 +146,9 @@ export class Leaderships {
   #successorsOf({ core, commitIndex }: Replica): readonly FollowerProgress[] {
     return core
       .followers()
-      .filter(({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#steadySinceMs.has(id))
+      .filter(
+        ({ id, isThere, hasMemory, match }) => isThere && hasMemory && match > 0 && this.#connectedSinceMs.has(id),
+      )
       .filter(({ id }) => core.confState.voters.includes(id))
       .sort(this.#bestFirst(commitIndex));
   }
@@ -171,10 +174,10 @@ export class Leaderships {
     const now = this.#nowMs();
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
-    for (const { node, phase } of lags.all) {
-      const lacksEntries = phase === 'receiving the log' || phase === 'applying the log';
-      if (lacksEntries && this.#steadySinceMs.has(node)) this.#steadySinceMs.set(node, now);
-    }
+    this.#recentLags = [
+      ...this.#recentLags.filter(({ seenMs }) => now - seenMs < PREFERRED_AFTER_MS),
+      ...lags.all.map((lag) => ({ ...lag, seenMs: now })),
+    ];
     const { node, leaderZones, topology, replicas } = this.#host;
     this.#rankOf = zoneRanks(leaderZones(), topology.list.nodes);
     const partitions = new Map(topology.partitions.map((partition) => [partition.id, partition]));
@@ -199,10 +202,12 @@ export class Leaderships {
     const { group } = replica;
     const { merging } = topology.list;
     const [preferred, whom] = partition === undefined ? [node, ''] : this.#preferredFor(partition);
-    const canLead = (id: NodeId): boolean => id === node || this.#canTakeOver(replica, id);
-    // An operator or a merge has chosen the node.
-    if (this.#isPinned(group) || merging?.left === group || merging?.right === group)
-      return [canLead(preferred) ? preferred : node, whom];
+    // An operator or a merge waits for the chosen node. Other moves can wait until all its replicas have caught up.
+    const isChosen = this.#isPinned(group) || merging?.left === group || merging?.right === group;
+    const isCatchingUp = (id: NodeId): boolean =>
+      this.#recentLags.some((lag) => lag.node === id && (lag.group === group || !isChosen));
+    const canLead = (id: NodeId): boolean => id === node || (!isCatchingUp(id) && this.#canTakeOver(replica, id));
+    if (isChosen) return [canLead(preferred) ? preferred : node, whom];
     const wanted =
       group === METADATA_GROUP ? activeNodes(topology.list) : (partition?.replicas ?? ephemeralVoters(topology));
     const first = firstByRank([preferred, ...wanted], this.#rankOf);
@@ -211,8 +216,8 @@ export class Leaderships {
   }
 
   #canTakeOver(replica: Replica, node: NodeId): boolean {
-    const steadyMs = this.#nowMs() - (this.#steadySinceMs.get(node) ?? Number.POSITIVE_INFINITY);
-    if (steadyMs < PREFERRED_AFTER_MS || !this.#canServeAtOnce(node)) return false;
+    const connectedMs = this.#nowMs() - (this.#connectedSinceMs.get(node) ?? Number.POSITIVE_INFINITY);
+    if (connectedMs < PREFERRED_AFTER_MS || !this.#canServeAtOnce(node)) return false;
     return this.#successorsOf(replica).some(
       (follower) => follower.id === node && hasCaughtUp(follower, replica.commitIndex),
     );
@@ -240,7 +245,7 @@ export class Leaderships {
   async handOver(timeoutMs: number): Promise<void> {
     const { replicas, messenger, platform } = this.#host;
     // Otherwise the other nodes would hand leaderships back while clients are drained.
-    for (const node of this.#steadySinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
+    for (const node of this.#connectedSinceMs.keys()) messenger.send(node, SHUTTING_DOWN, null);
     messenger.flush();
     const deadline = this.#nowMs() + timeoutMs;
     const handedOverIn = new Map<GroupId, Term>();
@@ -249,12 +254,12 @@ export class Leaderships {
       const led = [...replicas.values()].filter(
         (replica) => replica.role === 'leader' && replica.core.confState.voters.length > 1 && !hasComeBack(replica),
       );
-      if (led.length === 0 || this.#nowMs() >= deadline || this.#steadySinceMs.size === 0) return;
+      if (led.length === 0 || this.#nowMs() >= deadline || this.#connectedSinceMs.size === 0) return;
       for (const replica of led) {
         if (!replica.isServing) continue;
         const target = replica.core
           .followers()
-          .filter(({ id }) => this.#steadySinceMs.has(id) && replica.core.confState.voters.includes(id))
+          .filter(({ id }) => this.#connectedSinceMs.has(id) && replica.core.confState.voters.includes(id))
           .sort(this.#bestFirst(replica.commitIndex))[0];
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
