@@ -2,8 +2,8 @@
  * The leader's side of replication: sending to members, handling their answers, and committing entries. Hot path:
  * propose → pump → handleAppendResponse → advanceCommit; none of them allocates anything but the messages themselves.
  *
- * Handling a message sends nothing: it only marks that something may be due. `pump` runs once per Ready and joins all
- * of it into as few messages as the limits allow.
+ * Handling a message sends nothing: it only marks that something may be due. `pump` runs once per Ready and joins
+ * what is due for a member into one append, as far as the limits allow.
  *
  * If the leader and its fastest follower are a majority, short appends to the other members are marked as deferrable:
  * their drivers may collect several for one sync. All members still get each entry at once and acknowledge it when it
@@ -37,7 +37,7 @@ const PROBE_BYTES_MAX = 64 * 1024;
 /** A member with more unacknowledged bytes gains little from a larger sync, and must not fall behind. */
 const DEFERRABLE_BYTES_MAX = 64 * 1024;
 
-/** Sends everything that is due. Called once per Ready. */
+/** Called once per Ready. What does not fit into one append stays due for the next call. */
 export function pump(s: RaftState): void {
   if (s.role !== 'leader') return;
   // A round that is needed only for reads goes to one member that answered the previous round. If that member does not

@@ -8,6 +8,7 @@
  *
  * Invariant: only entries that are committed and durable on this node are applied.
  */
+import { messageOf } from '../../base/errors.ts';
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type Term } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import type { RaftCore } from '../../raft/core.ts';
@@ -127,7 +128,7 @@ export class Replica {
 
     reader.onDamage = (error) => {
       if (!core.confState.voters.some((voter) => voter !== node)) return false;
-      replacement.quarantine(error instanceof Error ? error.message : String(error));
+      replacement.quarantine(messageOf(error));
       return true;
     };
     if (options.damage !== null) replacement.quarantine(options.damage);
@@ -306,6 +307,8 @@ export class Replica {
     this.#stage(ready);
     this.#send(ready.messages);
     this.#take(ready);
+    // Further appends need not wait for this node's sync.
+    this.#wakeIfDue();
     return ready;
   }
 
