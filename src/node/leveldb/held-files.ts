@@ -4,6 +4,8 @@
  * LevelDB removes the inputs of a compaction while it holds its mutex, so all reads and writes wait meanwhile. Freeing
  * the blocks and cached pages of a file takes milliseconds for each megabyte. The kernel does that only when the last
  * descriptor is closed. So this class holds each file open, and closes it once its name is gone.
+ *
+ * Its listing of the directory also tells the store which write-ahead files to sync.
  */
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,6 +22,7 @@ export class HeldFiles {
   readonly #countMax: number;
   readonly #files = new Map<string, FileHandle>();
   readonly #timer = setInterval(() => void this.look(), LOOK_MS).unref();
+  #listing: Promise<string[]> | null = null;
   #looking: Promise<void> | null = null;
 
   constructor(directory: string, countMax: number) {
@@ -29,16 +32,26 @@ export class HeldFiles {
 
   /** Opens new files, and frees removed ones. A file may be gone before it is opened; the next look does the rest. */
   look(): Promise<void> {
-    return (this.#looking ??= this.#look()
+    // The names must stay current while an earlier look still frees files.
+    const listing = (this.#listing ??= this.#list().finally(() => {
+      this.#listing = null;
+    }));
+    listing.catch(rethrowIfBug);
+    return (this.#looking ??= listing
+      .then((names) => this.#holdNewest(names))
       .catch(rethrowIfBug)
       .finally(() => {
         this.#looking = null;
       }));
   }
 
-  async #look(): Promise<void> {
+  async #list(): Promise<string[]> {
     const names = (await readdir(this.#directory)).filter((name) => TABLE_OR_LOG.test(name));
     this.writeAheadNames = names.filter(isWriteAheadName);
+    return names;
+  }
+
+  async #holdNewest(names: string[]): Promise<void> {
     // The newest files are replaced soonest.
     if (names.length > this.#countMax) names.sort((a, b) => parseInt(b, 10) - parseInt(a, 10));
     await this.#hold(new Set(names.slice(0, this.#countMax)));
