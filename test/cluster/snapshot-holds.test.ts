@@ -41,7 +41,7 @@ describe('holds of snapshot transactions', () => {
     let late;
     const begin = () => holds.keep(10_000, () => (late ??= slowly()));
     assert.deepEqual(await Promise.all([begin(), begin()]), [9, 9]);
-    assert.deepEqual(renewals, [[1, 17_500]]);
+    assert.deepEqual(renewals, [[1, 22_500]]);
     await assert.rejects(holds.keep(10_000, slowly), ({ reply }) => reply.text.startsWith('TRYAGAIN'));
   });
 

@@ -42,7 +42,8 @@ export class SnapshotHolds {
     const current = await currentTimestamp();
     // These steps may have used up a part of the lease that the transaction needs.
     if (shared.untilMs < this.#clock.monotonicMs() + keepMs) {
-      shared.renewal ??= this.#holds.renew(id, shared.leaseMs).finally(() => {
+      // The margin is for the time that the renewal itself takes.
+      shared.renewal ??= this.#holds.renew(id, shared.leaseMs + REUSE_MS).finally(() => {
         shared.renewal = null;
       });
       if (!(await shared.renewal)) fail(HOLD_LAPSED);
