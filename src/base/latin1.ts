@@ -58,6 +58,7 @@ interface BytesWithText extends Uint8Array {
   [TEXT]?: string;
 }
 
+/** One character per byte: the form of keys and short strings. */
 export function latin1Of(bytes: BytesWithText): string {
   return bytes[TEXT] ?? sliceLatin1(bytes, 0, bytes.length);
 }

@@ -55,7 +55,7 @@ import { fail, historyGone, stepMalformed } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
-import { itemsOf, mustSucceed } from './internal-replies.ts';
+import { itemsOf, mustSucceed, textOf } from './internal-replies.ts';
 import type { LiveTopology } from './topology.ts';
 
 const TOO_MANY_HOLDS = new ErrorReply(
@@ -303,7 +303,7 @@ export class Holds implements HoldsApi {
       .map(itemsOf)
       .map(([id, holder, at, ttlMs]) => ({
         id: Number(id),
-        holder: textOf(holder ?? null),
+        holder: textOf(holder),
         at: Number(at),
         ttlMs: Number(ttlMs),
       }));
@@ -393,8 +393,4 @@ export class Holds implements HoldsApi {
 
 function numeral(number: number): Buffer {
   return Buffer.from(String(number));
-}
-
-function textOf(reply: Reply): string {
-  return reply instanceof Uint8Array ? Buffer.from(reply).toString('latin1') : typeof reply === 'string' ? reply : '';
 }

@@ -1,4 +1,6 @@
 /** Reads the answers to the internal commands that this node sends to leaders. */
+import { assert } from '../base/assert.ts';
+import { latin1Of } from '../base/latin1.ts';
 import { fail } from '../resp/errors.ts';
 import { ErrorReply, type Reply } from '../resp/reply.ts';
 
@@ -11,4 +13,11 @@ export function mustSucceed(reply: Reply): Reply {
 export function itemsOf(reply: Reply): readonly Reply[] {
   const items = mustSucceed(reply);
   return Array.isArray(items) ? (items as readonly Reply[]) : [];
+}
+
+/** A string in an answer is bytes, or, if it comes from another node, text with one character per byte. */
+export function textOf(reply: Reply | undefined): string {
+  if (typeof reply === 'string') return reply;
+  assert(reply instanceof Uint8Array, 'this part of an answer is a string');
+  return latin1Of(reply);
 }

@@ -111,7 +111,7 @@ export interface DiskStatus {
   readonly ballastBytes: number;
 }
 
-/** A node is *sick* in every state but the first (members/diagnosis.ts). Messages contain the positions. */
+/** A node is *sick* in every state but the first (members/health/diagnosis.ts). Messages contain the positions. */
 export const HEALTH_STATES = ['ok', 'slow-disk', 'stalled-disk', 'starved'] as const;
 export type Health = (typeof HEALTH_STATES)[number];
 

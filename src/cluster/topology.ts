@@ -378,7 +378,7 @@ function hexOf(text: string): string {
 }
 
 /** True if both lists name the same nodes, in any order. */
-export function areSame(some: readonly NodeId[], others: readonly NodeId[]): boolean {
+export function areSameNodes(some: readonly NodeId[], others: readonly NodeId[]): boolean {
   return some.length === others.length && some.every((id) => others.includes(id));
 }
 

@@ -1,6 +1,7 @@
 /**
  * The versions of a cluster, and what each brings: a data format, kinds of messages, and features. A build knows a
- * range of versions. A cluster has one version at a time, and uses nothing of a later one (members/cluster-version.ts).
+ * range of versions. A cluster has one version at a time, and uses nothing of a later one
+ * (members/versions/cluster-version.ts).
  *
  * To add something that the last release would misread:
  * 1. Add an entry to `VERSIONS`, unless the last entry is unreleased. A released entry never changes.

@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
-import { KahunaError } from '../base/errors.ts';
+import { KahunaError, messageOf } from '../base/errors.ts';
 
 const LOCK_NAME = 'LOCK';
 const NOTHING = 64 * 1024;
@@ -83,7 +83,7 @@ async function open(
   } catch (error) {
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
     if (codeOf(cause) !== 'LEVEL_LOCKED') throw cause;
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = messageOf(cause);
     // EAGAIN or EACCES (fcntl(2)); any other error means that locks are not supported.
     if (/unavailable|denied|already held/i.test(said)) throw new KahunaError('LOCKED', said, cause);
     throw new Error(`its file system keeps no locks (${said})`, { cause });

@@ -18,7 +18,7 @@ export function fail(reply: ErrorReply): never {
 }
 
 /** The result of `step`, or the error with which it fails. Hot paths catch by themselves, and save the closure. */
-export function attempt<T>(step: () => T): T | ErrorReply {
+export function resultOrError<T>(step: () => T): T | ErrorReply {
   try {
     return step();
   } catch (thrown) {

@@ -1,7 +1,7 @@
 /**
- * WAIT and WAITAOF at the entry node: they end when enough replicas have the session's last write on disk, when the
- * time is over, at CLIENT UNBLOCK, or when the client leaves. Each request to the cluster lasts at most a second, so
- * that the cluster forgets clients that have left.
+ * The waits of WAIT, WAITAOF and KAHUNA.WATCH at the entry node. They end when their condition holds, when the time is
+ * over, at CLIENT UNBLOCK, or when the client leaves. Each request to the cluster lasts at most a second, so that the
+ * cluster forgets clients that have left.
  */
 import { UNBLOCKED } from '../resp/errors.ts';
 import { ReplyError } from '../resp/reply.ts';

@@ -17,7 +17,7 @@
  */
 import { AssertionFailure, assert } from '../base/assert.ts';
 import { ByteReader, getU64, putU16, putU64 } from '../base/bytes.ts';
-import { writeLatin1 } from '../base/latin1.ts';
+import { latin1Of, writeLatin1 } from '../base/latin1.ts';
 import { earlierOf } from './collections/field-ttl.ts';
 import { LargeCollection } from './collections/large.ts';
 import { PackedCollection } from './collections/packed.ts';
@@ -25,7 +25,7 @@ import { firstFieldExpiryIn } from './collections/stored-field-ttls.ts';
 import { COLLECTIONS } from './collections/types.ts';
 import { type Assembly, malformed, type PagedHeader, type Paging, readAll, RECORD_FLAGS } from './descriptor.ts';
 import { type KeyToken, type LockMark, type MarkedKey, markOf, NO_MARK } from './lock-marks.ts';
-import { asBuffer, latin1, STRING_INLINE_BYTES_MAX } from './string.ts';
+import { asBuffer, STRING_INLINE_BYTES_MAX } from './string.ts';
 import { stringDescriptor } from './string-descriptor.ts';
 import { type Collection, descriptorByNumber, descriptorOf, type Value, type ValueType } from './value.ts';
 
@@ -141,7 +141,7 @@ function readTokens(payload: Uint8Array, offset: number): readonly KeyToken[] {
   if (end > payload.length) throw malformed('a key record is cut');
   return readAll(new ByteReader(payload.subarray(offset + LENGTH_BYTES, end)), (reader) => {
     const tokens: KeyToken[] = [];
-    while (reader.remaining > 0) tokens.push({ token: reader.u64(), owner: latin1(reader.bytes(reader.u16())) });
+    while (reader.remaining > 0) tokens.push({ token: reader.u64(), owner: latin1Of(reader.bytes(reader.u16())) });
     return tokens;
   });
 }

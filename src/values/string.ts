@@ -148,7 +148,7 @@ export function byteLength(value: StringValue): number {
  * for them alone, and the caller must not change it afterwards.
  */
 export function stringFromBytes(bytes: Uint8Array): StringValue {
-  if (bytes.length <= STRING_INLINE_BYTES_MAX) return latin1(bytes);
+  if (bytes.length <= STRING_INLINE_BYTES_MAX) return latin1Of(bytes);
   const isShared = mayShare(bytes);
   const pages: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
@@ -170,7 +170,7 @@ export function mayShare({ length, buffer }: Uint8Array): boolean {
 export function stringFromPages(pages: readonly Uint8Array[], length: number): StringValue {
   if (length > STRING_INLINE_BYTES_MAX) return new PagedString(pages, length);
   const first = pages[0];
-  return first === undefined ? '' : latin1(first);
+  return first === undefined ? '' : latin1Of(first);
 }
 
 /**
@@ -204,7 +204,7 @@ export function sliceString(value: StringValue, start: number, end: number): str
 /** True if the value is exactly `bytes`. Copies neither. */
 export function equalsBytes(value: StringValue, bytes: Uint8Array): boolean {
   if (byteLength(value) !== bytes.length) return false;
-  if (typeof value === 'string') return value === latin1(bytes);
+  if (typeof value === 'string') return value === latin1Of(bytes);
   return value.pages.every((page, index) =>
     asBuffer(page).equals(bytes.subarray(index * PAGE_BYTES, index * PAGE_BYTES + page.length)),
   );
@@ -214,7 +214,7 @@ export function equalsBytes(value: StringValue, bytes: Uint8Array): boolean {
 export function append(value: StringValue, bytes: Uint8Array): StringValue {
   const length = byteLength(value) + bytes.length;
   if (bytes.length === 0) return value;
-  if (typeof value === 'string' && length <= STRING_INLINE_BYTES_MAX) return value + latin1(bytes);
+  if (typeof value === 'string' && length <= STRING_INLINE_BYTES_MAX) return value + latin1Of(bytes);
   return patch(value, byteLength(value), bytes);
 }
 
@@ -238,11 +238,6 @@ export function byteAt(value: StringValue, index: number): number {
   if (typeof value === 'string') return index < value.length ? value.charCodeAt(index) : 0;
   if (index >= value.byteLength) return 0;
   return heldPage(value.heldPages, Math.floor(index / PAGE_BYTES))[index % PAGE_BYTES] ?? 0;
-}
-
-/** One character per byte: the form of keys and short strings. */
-export function latin1(bytes: Uint8Array): string {
-  return latin1Of(bytes);
 }
 
 /** A view of the same memory with Buffer's methods. */

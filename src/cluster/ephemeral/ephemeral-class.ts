@@ -22,7 +22,7 @@ import { VoterProbe, type VoterProbeHost } from './voter-probe.ts';
 import { decodeGeneration, type Generation, holdersOf, TOKEN_BLOCK } from './generation.ts';
 import { GenerationChange, type GenerationChangeHost } from './generation-change.ts';
 import { nextVoterStep } from './voter-steps.ts';
-import { areSame, ephemeralVoters } from '../topology.ts';
+import { areSameNodes, ephemeralVoters } from '../topology.ts';
 
 const EPHEMERAL_OFF = new ErrorReply("ERR ephemeral keys and locks are switched off: 'ephemeral-memory' is 0");
 
@@ -186,8 +186,8 @@ export class EphemeralClass implements EphemeralView {
   #lead(replica: Replica): boolean {
     const { voters, learners } = replica.core.confState;
     const generation = this.#generation;
-    const isStored = generation.nextVoters === undefined && areSame(voters, generation.voters);
-    if (isStored && learners.length === 0 && areSame(voters, ephemeralVoters(this.#host.topology))) return false;
+    const isStored = generation.nextVoters === undefined && areSameNodes(voters, generation.voters);
+    if (isStored && learners.length === 0 && areSameNodes(voters, ephemeralVoters(this.#host.topology))) return false;
     if (!isStored || this.#stepOf(replica) !== null) this.#leading.run(() => this.#takeNextStep(replica));
     return true;
   }

@@ -5,7 +5,7 @@
 import type { NodeId } from '../../base/ids.ts';
 import type { ConfChange } from '../../raft/types.ts';
 import { changing, type GroupNow, nextStep, type Step } from '../rebalancing/replica-reconciler.ts';
-import { areSame } from '../topology.ts';
+import { areSameNodes } from '../topology.ts';
 import type { Generation } from './generation.ts';
 
 /** The leader's next step, while no change is under way in its log; null if nothing is possible or needed now. */
@@ -18,10 +18,10 @@ export function nextVoterStep(
   const { nextVoters } = generation;
   // A deposed leader may have these voters from an earlier change.
   if (now.commitIndex < generation.votersIndex) return null;
-  if (nextVoters !== undefined && areSame(voters, nextVoters))
+  if (nextVoters !== undefined && areSameNodes(voters, nextVoters))
     return { store: { ...generation, voters, votersIndex: now.commitIndex, nextVoters: undefined } };
   // This node has not read the latest record yet.
-  if (!areSame(voters, generation.voters)) return null;
+  if (!areSameNodes(voters, generation.voters)) return null;
   if (nextVoters !== undefined) {
     const added = nextVoters.filter((id) => !voters.includes(id)).map((node) => ({ kind: 'addVoter', node }) as const);
     const removed = voters.filter((id) => !nextVoters.includes(id)).map((node) => ({ kind: 'remove', node }) as const);
@@ -30,7 +30,7 @@ export function nextVoterStep(
   const step = nextStep(now, wanted);
   if (step === null || !('change' in step)) return step;
   const after = votersAfter(voters, step.change);
-  return areSame(after, voters) ? step : { store: { ...generation, nextVoters: after } };
+  return areSameNodes(after, voters) ? step : { store: { ...generation, nextVoters: after } };
 }
 
 function votersAfter(voters: readonly NodeId[], { changes }: ConfChange): readonly NodeId[] {

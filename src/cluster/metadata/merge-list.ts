@@ -6,7 +6,7 @@
  * So merges stop at NUMBERS_MAX. Splits remain possible, and without merges PARTITIONS_MAX bounds them.
  */
 import type { GroupId } from '../../base/ids.ts';
-import { areSame, type ListedMerge, type MemberList } from '../topology.ts';
+import { areSameNodes, type ListedMerge, type MemberList } from '../topology.ts';
 import { isMoving, wantedOf, withReplicas } from './placement.ts';
 
 /** A list with this many numbers takes about 400 KB, and each change rewrites all of it. */
@@ -66,7 +66,7 @@ export function withoutMerging(list: MemberList): MemberList {
 
 /** True if both partitions should be on the same nodes. */
 export function areWantedTogether(list: MemberList, { left, right }: ListedMerge): boolean {
-  return areSame(wantedOf(list, left), wantedOf(list, right));
+  return areSameNodes(wantedOf(list, left), wantedOf(list, right));
 }
 
 /** True if they are there, too. */

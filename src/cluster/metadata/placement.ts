@@ -6,7 +6,7 @@
  * only then does the node delete its replica (node/replica-removal.ts).
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
-import { areSame, isMajority, type MemberList } from '../topology.ts';
+import { areSameNodes, isMajority, type MemberList } from '../topology.ts';
 
 /** As many as the setting `replication-factor` allows. */
 export const FACTOR_MAX = 9;
@@ -61,7 +61,7 @@ export function neighboursOf(list: MemberList, node: NodeId, nodes: readonly Nod
 export function withReplicas(list: MemberList, replicas: MemberList['replicas']): MemberList {
   const moves = { ...list.moves };
   replicas.forEach((wanted, i) => {
-    if (areSame(wantedOf(list, i + 1), wanted)) return;
+    if (areSameNodes(wantedOf(list, i + 1), wanted)) return;
     moves[i + 1] = holdersOf(list, i + 1).filter((id) => !wanted.includes(id));
   });
   return { ...list, replicas, moves };

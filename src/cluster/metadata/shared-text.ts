@@ -19,7 +19,7 @@ import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { TextCatalog } from '../api.ts';
-import { mustSucceed } from '../internal-replies.ts';
+import { mustSucceed, textOf } from '../internal-replies.ts';
 
 /** Scripts are in namespace 0. Holds (cluster/holds.ts) are in this one, too. */
 const NAMESPACE = 1;
@@ -97,13 +97,6 @@ export const relationSpecs = textSpecs('relations');
 function bytesOf(value: Value | null | undefined): Buffer {
   assert(value !== undefined && value !== null && isStringValue(value), 'a piece of a shared text is missing');
   return toBytes(value);
-}
-
-/** A reply from another node is decoded, with one character per byte. */
-function textOf(piece: Reply): string {
-  if (typeof piece === 'string') return piece;
-  assert(piece instanceof Uint8Array, 'a piece of a shared text is bytes');
-  return Buffer.from(piece).toString('latin1');
 }
 
 interface Head {

@@ -24,7 +24,7 @@ import type { ConfState } from '../../raft/types.ts';
 import { defineMessage } from '../message-table.ts';
 import type { Messenger } from '../messenger.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
-import { areSame, type LiveTopology } from '../topology.ts';
+import { areSameNodes, type LiveTopology } from '../topology.ts';
 
 const ROUND = defineMessage({
   name: 'orderRound',
@@ -227,7 +227,7 @@ function membershipOf(conf: ConfState): Membership {
 }
 
 function haveSameVoters(a: Voters, b: Voters): boolean {
-  return areSame(a.voters, b.voters) && areSame(a.votersOutgoing, b.votersOutgoing);
+  return areSameNodes(a.voters, b.voters) && areSameNodes(a.votersOutgoing, b.votersOutgoing);
 }
 
 function roundOfMajority({ voters, votersOutgoing }: Voters, roundOf: (node: NodeId) => number): number {

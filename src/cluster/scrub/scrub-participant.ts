@@ -12,6 +12,7 @@
  * A verdict is accepted only from the leader of the current term, for the comparison that this replica answered last,
  * and if its data was not replaced since.
  */
+import { messageOf } from '../../base/errors.ts';
 import type { Pacer } from '../../base/pacer.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
@@ -185,7 +186,7 @@ export class ScrubParticipant {
       {
         group: replica.group,
         index,
-        reason: error instanceof Error ? error.message : String(error),
+        reason: messageOf(error),
       },
     );
   }

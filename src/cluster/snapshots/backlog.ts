@@ -19,6 +19,7 @@
  *
  * Each file holds one encoded append. They lie among the group's staged files, which are deleted at startup.
  */
+import { messageOf } from '../../base/errors.ts';
 import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
@@ -303,7 +304,7 @@ export class Backlog {
     const fields = {
       group: replica.group,
       to: this.#to,
-      error: error instanceof Error ? error.message : String(error),
+      error: messageOf(error),
     };
     if (!this.#isOver) log[this.#followsSnapshot ? 'warn' : 'info'](`cannot keep ${this.#name()}`, fields);
     this.stop();

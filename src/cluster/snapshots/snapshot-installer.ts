@@ -6,6 +6,7 @@
  * copy for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
  */
 import { assert } from '../../base/assert.ts';
+import { messageOf } from '../../base/errors.ts';
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
@@ -134,7 +135,7 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   failed(from: NodeId, error: unknown): void {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = messageOf(error);
     this.#options.log.warn('could not receive a snapshot', { from, error: text });
   }
 

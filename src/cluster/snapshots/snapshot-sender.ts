@@ -10,6 +10,7 @@
  * each while the next is sent (bench: compat/bench/growth). The others are postponed until the core asks again.
  * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again.
  */
+import { messageOf } from '../../base/errors.ts';
 import type { Pacer } from '../../base/pacer.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -182,7 +183,7 @@ export class SnapshotSender {
         sent(isInstalled);
       },
       (error: unknown) => {
-        const text = error instanceof Error ? error.message : String(error);
+        const text = messageOf(error);
         // Damage can only come from the local data: as after any other read, the replica stops using it.
         if (isDamage(error) && !this.#isClosed) replica.reader.fail(error);
         this.#options.log.warn('could not deliver a snapshot', { group: replica.group, to: message.to, error: text });

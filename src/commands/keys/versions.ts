@@ -10,7 +10,7 @@
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { attempt, badHistoryCount, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { badHistoryCount, fail, resultOrError, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { typeOf } from '../../values/codec.ts';
 import { equalsBytes, toReply } from '../../values/string.ts';
@@ -165,7 +165,7 @@ export function keptSetOptions(argv: readonly Buffer[]): Pick<SetOptions, 'ttlAt
   if (!hasWordFrom(argv, 3, 'KEEPALIVE')) return null;
   const args = new Args().reset(argv, 0);
   args.skip(2);
-  const options = attempt(() => readSetOptions(args));
+  const options = resultOrError(() => readSetOptions(args));
   return options instanceof ErrorReply || options.keepAliveAt === 0 ? null : options;
 }
 

@@ -2,7 +2,7 @@
  * KAHUNA.LOCK OBSERVE: INFO that waits for another holder. The request names the token that its client knows, so a
  * leader keeps nothing that the next one would need. It has no place among the waiters (leader/waiting/parked.ts).
  */
-import { attempt, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
+import { fail, resultOrError, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { ErrorReply, MapReply, NULL_ARRAY, type Reply } from '../../resp/reply.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
@@ -99,6 +99,6 @@ function readObservation(args: Args): Observation {
 }
 
 function waitMsOf(argv: readonly Buffer[]): number {
-  const observation = attempt(() => readObservation(new Args().reset(argv.slice(1), LOCK_NAMESPACE)));
+  const observation = resultOrError(() => readObservation(new Args().reset(argv.slice(1), LOCK_NAMESPACE)));
   return observation instanceof ErrorReply ? 0 : observation.timeoutMs;
 }

@@ -1,10 +1,10 @@
 /** SORT and SORT_RO (sort.c, Redis 7.2). The keys that BY and GET name may lie in any partitions. */
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { fail, WRONG_TYPE } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { parseScore } from '../../values/score.ts';
-import { latin1 } from '../../values/string.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { findElements, type KeyRef, readKeyRef } from '../collections/elements.ts';
@@ -161,7 +161,7 @@ function* inOrder(
   yield* eachInSteps(texts.length, (i) => {
     const text = texts[i] ?? '';
     const found = by === null ? text : by.find(view, keyRef.namespace, text);
-    const weight = found instanceof Uint8Array ? latin1(found) : found;
+    const weight = found instanceof Uint8Array ? latin1Of(found) : found;
     const number = isAlphabetic || weight === null ? 0 : numberIn(weight);
     if (number === undefined) seen.isUnsortable = true;
     items.push({ text, weight: isAlphabetic ? weight : (number ?? 0) });
@@ -228,7 +228,7 @@ function* store(
   const texts: string[] = [];
   yield* eachInSteps(count, (i) => {
     const text = answerAt(i) ?? '';
-    texts.push(typeof text === 'string' ? text : latin1(text));
+    texts.push(typeof text === 'string' ? text : latin1Of(text));
   });
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);
   const list = openList(view, keyRef);

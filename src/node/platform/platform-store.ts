@@ -24,7 +24,7 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
@@ -124,7 +124,7 @@ export async function openPlatformStore(
   } catch (error) {
     await store.close();
     const cause = (error instanceof Error ? error.cause : undefined) ?? error;
-    const said = `the data store in ${directory} cannot be opened: ${describe(cause)}`;
+    const said = `the data store in ${directory} cannot be opened: ${messageOf(cause)}`;
     if (codeOf(cause) === 'LEVEL_CORRUPTION' || isDataDamage(error)) {
       process.fatal('dataDamaged', `${said}; rebuild this replica from its peers`, error);
     }
@@ -196,7 +196,7 @@ class LevelStore implements KeyValueStore {
       for (const name of files.writeAheadNames) await disk.syncFile(`${directory}/${name}`);
     } catch (error) {
       // The kernel reports a failed write only once, so the next checkpoint would not learn of it.
-      process.fatal('dataWrite', `a sync of the data store failed: ${describe(error)}`, error);
+      process.fatal('dataWrite', `a sync of the data store failed: ${messageOf(error)}`, error);
     }
   }
 
@@ -340,8 +340,4 @@ class LevelBatch implements StoreBatch {
 function writeError(error: unknown): Error {
   if (codeOf(error) === 'LEVEL_CORRUPTION') return unreadableStore(error);
   return error instanceof Error ? error : new Error(String(error));
-}
-
-function describe(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as NodeTls from 'node:tls';
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { SettingName, SettingValues } from '../../config/settings.ts';
 import { hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import type { TlsPeers } from '../../server/tls.ts';
@@ -145,6 +145,6 @@ export function blaming<T>(name: SettingName, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw new KahunaError('TLS', `${name}: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw new KahunaError('TLS', `${name}: ${messageOf(error)}`, error);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The size of the keys and the records of KAHUNA.ONCE in one partition, at its leader, including uncommitted changes.
  *
- * It is the sum of a count of the keys as of one log entry (leader/eviction.ts) and of the changes since. Nothing of it
+ * It is the sum of a count of the keys as of one log entry (leader/eviction/) and of the changes since. Nothing of it
  * is stored, so it costs nothing without `max-data-size`, and no split, merge, snapshot or restore can make it wrong.
  *
  * Hot path while `max-data-size` is set: each change of a key removes its old size and adds the new one.
@@ -11,7 +11,7 @@ import { storedSize } from '../../values/stored-size.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
 
-/** The writes that wait for eviction at one leader (leader/wait-table.ts). */
+/** The writes that wait for eviction at one leader (leader/waiting/wait-table.ts). */
 export interface EvictionWaits {
   readonly hasEvictionWaits: boolean;
   endEvictionWaits(): void;

@@ -20,7 +20,7 @@ export class KeyspaceStats {
   unloadedKeys = 0;
   /** Commit timestamps of other partitions that were refused because they were too far ahead of the local time. */
   refusedTimestamps = 0;
-  /** Failed attempts of Redlock clients (leader/redlock-detector.ts), and the time of the last one; 0 = never. */
+  /** Failed attempts of Redlock clients (redlock-detector.ts), and the time of the last one; 0 = never. */
   redlockFailures = 0;
   redlockFailedAtWallMs = 0;
   locks = createLockStats();

@@ -5,11 +5,12 @@
  * that it sets are staged (staged-writes.ts). If that is not possible, the memory for its entry is touched, because the
  * first write to a page of new memory takes several times longer than later ones.
  */
+import { latin1Of } from '../../base/latin1.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { newCollectionId } from '../../values/collections/large.ts';
-import { latin1, mayShare } from '../../values/string.ts';
+import { mayShare } from '../../values/string.ts';
 import { callsOf, type Job } from '../evaluate/job.ts';
 import { recordBytes } from '../evaluate/record-writer.ts';
 import { type StagedString, stagedString } from '../evaluate/staged-content.ts';
@@ -85,7 +86,7 @@ function stringsToStage(job: Job, host: LeaderHost): readonly StagedString[] {
     const key = argv[keyIndices(command, argv).findLast((i) => i <= at) ?? at];
     const bytes = argv[at];
     if (bytes === undefined || key === undefined || key === bytes || bytes.length < STAGED_BYTES_MIN) continue;
-    const slot = slotOfKey(latin1(key));
+    const slot = slotOfKey(latin1Of(key));
     // The evaluation refuses keys of another partition.
     if (!hasSlot(slots, slot)) return NO_STRINGS;
     if (!mayShare(bytes)) continue;

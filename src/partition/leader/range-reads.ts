@@ -13,6 +13,7 @@
  * - A pin may end at any time. Its reader is told so, and starts again.
  */
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import { fail, tryAgain } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
@@ -22,7 +23,6 @@ import { readAt } from '../../storage/data/past-records.ts';
 import { openRecord } from '../../storage/data/records.ts';
 import type { DataSnapshot, RecordSource } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
-import { latin1 } from '../../values/string.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { HistoryReads } from '../evaluate/past/history-reads.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
@@ -150,7 +150,7 @@ export class RangeReads {
       return await this.#read(request, pin.snapshot, {
         read: async (recordKey) => {
           pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
-          const change = pin.logged.get(latin1(recordKey));
+          const change = pin.logged.get(latin1Of(recordKey));
           const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
           return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
         },
@@ -211,7 +211,7 @@ function lastChanges(entries: readonly Uint8Array[], at: Timestamp): ReadonlyMap
   const changes = new Map<string, Uint8Array | null>();
   for (const entry of entries) {
     for (const { key, sealed, timestamp } of decodeEntry(entry).records)
-      if (timestamp <= at) changes.set(latin1(key), sealed);
+      if (timestamp <= at) changes.set(latin1Of(key), sealed);
   }
   return changes;
 }

@@ -2,6 +2,7 @@
  * Reads the newest version of keys from LevelDB for a leader: short values synchronously, long ones in steps.
  * A damaged value is never served: the replica leaves service, or a node without other replicas exits (damage.ts).
  */
+import { messageOf } from '../../base/errors.ts';
 import type { GroupId, Slot, Timestamp } from '../../base/ids.ts';
 import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { encodeElementKey, encodeRecordKey } from '../../storage/data/keys.ts';
@@ -159,7 +160,7 @@ export class RecordReader {
   /** Damage was found, or a read has failed: the replica leaves service, or the process exits. */
   fail(error: unknown): void {
     if (error instanceof ReplicaDamaged || this.#isClosed) return;
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     if (!isDamage(error) || !this.onDamage(error)) this.#process.fatal('dataDamaged', message, error);
   }
 

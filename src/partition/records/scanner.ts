@@ -21,6 +21,7 @@
 import { crc32 } from '../../base/checksum.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import type { Random, Timers } from '../../base/platform.ts';
 import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
@@ -44,7 +45,6 @@ import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { countBelow } from '../../values/collections/name-ranges.ts';
-import { latin1 } from '../../values/string.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
 import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
@@ -199,8 +199,8 @@ export class Scanner {
     const isTimed = Number.isFinite(request.count);
     // LevelDB may still have keys that are deleted, and they must not fill the only page.
     const countMax = fitsOnePage(request, options) ? Number.POSITIVE_INFINITY : request.count;
-    const first = countBelow(names, latin1(start));
-    const end = countBelow(names, latin1(slotEnd(this.#slots.last)));
+    const first = countBelow(names, latin1Of(start));
+    const end = countBelow(names, latin1Of(slotEnd(this.#slots.last)));
     // A long page pauses before its first read, so that `scanAtOnce` wastes none.
     if (Math.min(end - first, countMax) >= READS_PER_STEP) yield;
     const keys: ScannedKey[] = [];

@@ -5,7 +5,7 @@
  */
 import { keyIndicesIfValid, keyUse } from '../../commands/framework/key-indices.ts';
 import type { KeyFlag, KeyUse } from '../../commands/framework/key-uses.ts';
-import { attempt } from '../../resp/errors.ts';
+import { resultOrError } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { compileGlob } from '../../resp/glob.ts';
 import { isKeyword, textAt } from '../arguments.ts';
@@ -134,7 +134,7 @@ function keysIn({ spec }: CommandEntry, argv: readonly Buffer[]): Named['keys'] 
 function prefixesIn({ spec: { readsPrefix } }: CommandEntry, argv: readonly Buffer[]): Named['prefixes'] {
   if (readsPrefix === false) return [];
   if (readsPrefix !== true) {
-    const named = attempt(() => readsPrefix(argv));
+    const named = resultOrError(() => readsPrefix(argv));
     return named instanceof ErrorReply ? [] : [named];
   }
   const word = argv.findIndex((argument, i) => i > 1 && i % 2 === 0 && isKeyword(argument, 'PREFIX'));

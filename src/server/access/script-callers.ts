@@ -3,11 +3,11 @@
  * travel with the script, so that no node depends on user changes that have not reached it yet. Users who may do
  * everything send none.
  */
+import { latin1Of } from '../../base/latin1.ts';
 import type { ScriptCaller } from '../../commands/framework/script-caller.ts';
 import { SCRIPT_NOT_ALLOWED } from '../../commands/scripts/errors.ts';
 import { fail, LOADING } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { latin1 } from '../../values/string.ts';
 import type { ServerContext } from '../context.ts';
 import { missingRight, noteDenial, patternRefusal } from './refusals.ts';
 import { decodeUser, encodeUser } from './stored-users.ts';
@@ -34,7 +34,7 @@ export class ScriptCallers {
 
   /** `rights`: from `encodeRights`. Throws ReplyError. */
   of(rights: Uint8Array): ScriptCaller {
-    const text = latin1(rights);
+    const text = latin1Of(rights);
     const known = this.#callers.get(text);
     if (known !== undefined) return known;
     const server = this.#server ?? fail(LOADING);

@@ -4,7 +4,7 @@ import type { Call } from '../../cluster/work.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';
-import { attempt, noPermission } from '../../resp/errors.ts';
+import { noPermission, resultOrError } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { describeClient } from '../clients/client-line.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
@@ -72,7 +72,7 @@ export function isLogin({ session }: CommandEntry): boolean {
 }
 
 function userAfter(session: Session, entry: CommandEntry, argv: readonly Buffer[]): User | null {
-  const credentials = attempt(() => entry.session?.credentialsOf?.(argv) ?? null);
+  const credentials = resultOrError(() => entry.session?.credentialsOf?.(argv) ?? null);
   // A malformed request changes nothing.
   if (credentials === null || credentials instanceof ErrorReply) return null;
   const [name, password] = credentials;

@@ -7,7 +7,7 @@
  * Idea. The node keeps only as many requests in flight as are answered quickly (flight-limit.ts). The others stay in
  * their sockets, where they cost nothing and have no deadline, and their clients take turns (waiting-clients.ts). All
  * queues within the cluster are then short, whatever the load. Large requests wait in the same way for memory
- * (flight-memory.ts), in a queue of their own, so that short ones pass them.
+ * (in-flight-bytes.ts), in a queue of their own, so that short ones pass them.
  *
  * A request may also be slow because it waits for a locked key or for a leader. It must not keep other clients out, so
  * it is *overdue* after one or two periods, and then holds back only clients that have overdue requests themselves.
@@ -20,7 +20,7 @@ import type { Cluster } from '../../cluster/api.ts';
 import { errorOf, type Reply } from '../../resp/reply.ts';
 import type { TickMember, TickQueue } from '../session/tick-queue.ts';
 import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
-import { FlightMemory, LARGE_BYTES } from './flight-memory.ts';
+import { InFlightBytes, LARGE_BYTES } from './in-flight-bytes.ts';
 import { WaitingClients } from './waiting-clients.ts';
 
 /** A request weighs 1, and 1 more for each of these bytes. Leaders queue longer writes apart from the others. */
@@ -80,7 +80,7 @@ export class Admission implements TickMember {
   refusedCount = 0;
   readonly #host: AdmissionHost;
   readonly #alarm: Alarm;
-  readonly #memory: FlightMemory;
+  readonly #memory: InFlightBytes;
   readonly #waiting: Queue;
   readonly #waitingForMemory: Queue;
   #period = new Period(0);
@@ -94,7 +94,7 @@ export class Admission implements TickMember {
 
   constructor(host: AdmissionHost) {
     this.#host = host;
-    this.#memory = new FlightMemory(host.live);
+    this.#memory = new InFlightBytes(host.live);
     this.#waiting = new WaitingClients(host, TURN_MAX);
     this.#waitingForMemory = new WaitingClients(host, LARGE_BYTES);
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => host.tickQueue.mark(this) });

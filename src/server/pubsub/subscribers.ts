@@ -1,10 +1,10 @@
 /** The subscribers of this node, by what they have subscribed to. (Hot path: `deliver` runs once per message.) */
+import { latin1Of } from '../../base/latin1.ts';
 import type { Subscribed, Subscribers } from '../../cluster/api.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail, genericError } from '../../resp/errors.ts';
 import { EncodedReply, type Protocol, PushReply, type Reply } from '../../resp/reply.ts';
-import { latin1 } from '../../values/string.ts';
 import { PATTERNS_ALIKE_MAX, SUBSCRIPTIONS_MAX } from '../limits.ts';
 import { PatternIndex } from './pattern-index.ts';
 import { Subscriptions } from './subscriptions.ts';
@@ -88,7 +88,7 @@ export class SubscriberRegistry implements Subscribers {
   // Messages
 
   deliver({ channel, payload, isSharded }: Publication, key?: string): number {
-    const name = latin1(channel);
+    const name = latin1Of(channel);
     if (name === this.reservedChannel) return 0;
     const receivers = (isSharded ? this.#shardChannels : this.#channels).get(name);
     let count = 0;
@@ -106,7 +106,7 @@ export class SubscriberRegistry implements Subscribers {
 
   /** How many would get a message of this channel now. */
   countFor({ channel, isSharded }: Publication): number {
-    const name = latin1(channel);
+    const name = latin1Of(channel);
     if (name === this.reservedChannel) return 0;
     let count = (isSharded ? this.#shardChannels : this.#channels).get(name)?.size ?? 0;
     if (!isSharded) for (const { receivers } of this.#patterns.matching(name)) count += receivers.size;

@@ -5,7 +5,7 @@
  */
 import { latin1Of } from '../../base/latin1.ts';
 import { scriptKeyCount } from '../../commands/scripts/scripts.ts';
-import { attempt } from '../../resp/errors.ts';
+import { resultOrError } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { declaredFlags } from '../../scripting/shebang.ts';
 import { ANY_SCRIPT, ENTRY } from '../command-entry.ts';
@@ -53,7 +53,7 @@ export function scriptRefusal(
   argv: readonly Buffer[],
 ): ErrorReply | null {
   if ((entry.bits & ENTRY.functionCall) !== 0) return null;
-  const keyCount = attempt(() => scriptKeyCount(argv));
+  const keyCount = resultOrError(() => scriptKeyCount(argv));
   if (keyCount instanceof ErrorReply) return keyCount;
   const script = argv[1];
   if (script === undefined || (entry.bits & ENTRY.scriptDigest) !== 0) return null;

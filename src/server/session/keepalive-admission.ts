@@ -8,7 +8,7 @@ import {
   type LeaseRequest,
   readLeaseRequest,
 } from '../../commands/locks/keepalive.ts';
-import { attempt } from '../../resp/errors.ts';
+import { resultOrError } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { refusalOf as accessRefusal } from '../access/session-access.ts';
 import {
@@ -47,7 +47,7 @@ export function admitLeaseRequest(session: Session, { entry, argv }: Request, is
   if (!isKept && (keptLeases?.count ?? 0) === 0) return null;
   if (isKept && !isAlone) return KEEPALIVE_NOT_ALONE;
   const database = session.transaction?.database ?? session.database;
-  const request = attempt(() => readLeaseRequest(entry.spec, argv, database));
+  const request = resultOrError(() => readLeaseRequest(entry.spec, argv, database));
   // The leader answers other malformed requests, so that an error within MULTI comes at its usual time.
   if (request instanceof ErrorReply) return isKept ? request : null;
   const { names, ttl } = request;

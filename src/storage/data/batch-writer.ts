@@ -9,6 +9,7 @@
  * copies, deletions of versions) must not become visible before it or survive it in a power cut. So batches with this
  * record are written one at a time, and until the record is durable every batch carries it.
  */
+import { messageOf } from '../../base/errors.ts';
 import type { ProcessControl } from '../../base/platform.ts';
 import { isDataDamage } from './damage.ts';
 import type { History } from './history.ts';
@@ -62,7 +63,7 @@ export class BatchWriter {
    * damage does not advise restarting.
    */
   fail(what: string, cause: unknown): never {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = messageOf(cause);
     if (isDataDamage(cause)) this.#process.fatal('dataDamaged', `${what}: ${said}`, cause);
     this.#process.fatal('dataWrite', `${what}: ${said}; the outcome is unknown, restart the node`, cause);
   }

@@ -2,7 +2,7 @@
  * A stored record that is certainly damaged. The error contains the slot of its key, so that the caller can tell which
  * partition is affected.
  */
-import { KahunaError } from '../../base/errors.ts';
+import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { Slot } from '../../base/ids.ts';
 
 export class StoredDamage extends KahunaError<'DATA_DAMAGED'> {
@@ -49,7 +49,7 @@ function slotOf(key: Uint8Array): Slot {
 }
 
 function toldOf(cause: unknown): string {
-  return `the data store cannot be read: ${cause instanceof Error ? cause.message : String(cause)}`;
+  return `the data store cannot be read: ${messageOf(cause)}`;
 }
 
 function withAdvice(told: string): string {

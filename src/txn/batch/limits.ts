@@ -26,7 +26,10 @@ export const MEMBER_CONFLICTS_MAX = 4;
 export const CONTENDED_KEYS_MAX = 4_096;
 /** Longer keys are not noted, to bound the memory; in bytes. */
 export const CONTENDED_KEY_BYTES_MAX = 1_024;
-/** A node with more requests than this forwards none. This bounds those that a silent coordinator can hold up. */
+/**
+ * A node with more requests than this forwards none of those without a common key. This bounds the requests that a
+ * silent coordinator can hold up.
+ */
 export const INDEPENDENT_FORWARDED_MAX = 32;
 
 // -------------------------------------------------------------------------------------------------------------
@@ -76,5 +79,5 @@ export const INDEPENDENT_ROUND_TRIP_MS = 10;
  * row "Counting a node as busy".
  */
 export const BUSY_MS = 250;
-/** Time without such batches after one has failed, or without their forwarding after it was useless, in ms. */
+/** After a batch without a common key has failed, or was forwarded in vain, that is not tried for this long, in ms. */
 export const INDEPENDENT_PAUSE_MS = 1_000;

@@ -13,10 +13,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
-import { readLatin1, writeLatin1 } from '../../base/latin1.ts';
+import { latin1Of, readLatin1, writeLatin1 } from '../../base/latin1.ts';
 import { varintSize } from '../../base/varint.ts';
 import { idFlags, malformed, readId, RECORD_FLAGS, stringBytes, type TypeDescriptor } from '../descriptor.ts';
-import { latin1 } from '../string.ts';
 import { ORDER_END } from './element-table.ts';
 import {
   earlierOf,
@@ -115,7 +114,7 @@ function readPacked(type: CollectionType, reader: ByteReader): PackedCollection 
     else nextFieldExpiryMs = earlierOf(nextFieldExpiryMs, readFieldExpiry(elements.lengthPrefixed()));
   }
   elements.expectEnd();
-  return new PackedCollection(type, { state, count, body: latin1(body), nextFieldExpiryMs });
+  return new PackedCollection(type, { state, count, body: latin1Of(body), nextFieldExpiryMs });
 }
 
 function readHead(type: CollectionType, reader: ByteReader, flags: number): LargeCollection {
@@ -144,7 +143,7 @@ function readCount(reader: ByteReader): number {
 
 /** The time at the beginning of a stored payload that has one. */
 function readFieldExpiry(payload: Uint8Array): number {
-  const atMs = payload.length < FIELD_TTL_BYTES ? 0 : storedFieldExpiry(latin1(payload.subarray(0, FIELD_TTL_BYTES)));
+  const atMs = payload.length < FIELD_TTL_BYTES ? 0 : storedFieldExpiry(latin1Of(payload.subarray(0, FIELD_TTL_BYTES)));
   if (atMs === 0 || atMs > Number.MAX_SAFE_INTEGER) throw malformed('an element expires at no time');
   return atMs;
 }
@@ -152,7 +151,7 @@ function readFieldExpiry(payload: Uint8Array): number {
 /** The payload of an element that has a record of its own; `hasFieldTtl`: the record says so. */
 export function readPayload(stored: Uint8Array, hasFieldTtl: boolean): string {
   if (hasFieldTtl) readFieldExpiry(stored);
-  return hasFieldTtl ? fromStored(latin1(stored)) : latin1(stored);
+  return hasFieldTtl ? fromStored(latin1Of(stored)) : latin1Of(stored);
 }
 
 function memoryBytes(value: Collection): number {

@@ -24,9 +24,8 @@
  */
 import { assert } from '../../base/assert.ts';
 import { ByteReader, putU32, putU64 } from '../../base/bytes.ts';
-import { writeLatin1 } from '../../base/latin1.ts';
+import { latin1Of, writeLatin1 } from '../../base/latin1.ts';
 import { type Assembly, malformed, type Paging, readAll, type TypeDescriptor, WORD_BYTES } from '../descriptor.ts';
-import { latin1 } from '../string.ts';
 import { storedClientBytes } from './client.ts';
 import { type Grant, LOCK_MODES } from './grant.ts';
 import { Grants, NO_GRANTS, pageNumberOf } from './grants.ts';
@@ -120,7 +119,7 @@ export const lockDescriptor: TypeDescriptor<'lock', Lock> = {
     if ((expiresAtMs === 0) === isHeld || (acquiredAt === 0) === isHeld) throw malformed('a lock contradicts itself');
     const client = readClient(reader, flags);
     if (!isHeld) return new Lock(token, NO_GRANTS, [], client, isSkipped);
-    const owner = latin1(reader.rest());
+    const owner = latin1Of(reader.rest());
     const grant = { owner, terms: EXCLUSIVE, token, expiresAtMs, acquiredAt, isOutdated, client };
     return new Lock(highestToken, Grants.from([grant])).withTokenSkipped(isSkipped);
   },
@@ -192,7 +191,7 @@ function writeClient(target: Uint8Array, offset: number, client: string): number
 
 function readClient(reader: ByteReader, flags: number): string {
   if ((flags & HAS_CLIENT) === 0) return '';
-  const client = latin1(reader.bytes(reader.u8()));
+  const client = latin1Of(reader.bytes(reader.u8()));
   if (client === '') throw malformed('a lock with an empty client');
   return client;
 }
@@ -273,7 +272,7 @@ function readGrant(reader: ByteReader): Grant {
   const outdated = flags & ~HAS_CLIENT;
   const ownerBytes = reader.u32();
   const client = readClient(reader, flags);
-  const owner = latin1(reader.bytes(ownerBytes));
+  const owner = latin1Of(reader.bytes(ownerBytes));
   if (mode === undefined || outdated > 1 || permits < 1 || permits > limit || expiresAtMs === 0 || acquiredAt === 0)
     throw malformed('a grant contradicts itself');
   return { owner, terms: { mode, permits, limit }, token, expiresAtMs, acquiredAt, isOutdated: outdated === 1, client };

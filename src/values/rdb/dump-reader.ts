@@ -1,9 +1,10 @@
 /** Reads lengths, texts and numbers of a dump (format.ts). Errors are 'BYTES_MALFORMED'. */
 import { ByteReader } from '../../base/bytes.ts';
 import { atOnce, type InSteps } from '../../base/in-steps.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import type { Int64 } from '../integer.ts';
 import { parseScore } from '../score.ts';
-import { asBuffer, latin1 } from '../string.ts';
+import { asBuffer } from '../string.ts';
 import { COMPRESSED, INT_16, INT_32, INT_8, LENGTH_32, LENGTH_64 } from './format.ts';
 import { decompress } from './lzf.ts';
 import { malformed } from './malformed.ts';
@@ -66,7 +67,7 @@ export class DumpReader {
   }
 
   raw(count: number): string {
-    return latin1(this.#reader.bytes(count));
+    return latin1Of(this.#reader.bytes(count));
   }
 
   /** The number of elements: at least one. */
@@ -104,7 +105,7 @@ export class DumpReader {
   }
 
   *texts(count: number): Generator<string, void, undefined> {
-    for (let i = 0; i < count; i++) yield latin1(this.text());
+    for (let i = 0; i < count; i++) yield latin1Of(this.text());
   }
 
   double(): number {
@@ -116,7 +117,7 @@ export class DumpReader {
     if (length === NOT_A_NUMBER) return Number.NaN;
     if (length === INFINITE) return Infinity;
     if (length === MINUS_INFINITE) return -Infinity;
-    return readScore(latin1(this.#reader.bytes(length)));
+    return readScore(latin1Of(this.#reader.bytes(length)));
   }
 }
 

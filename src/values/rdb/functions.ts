@@ -3,7 +3,7 @@
  * in other dumps (format.ts). The version is that of Redis 7.0, which has the same form and refuses later ones.
  */
 import { atOnce } from '../../base/in-steps.ts';
-import { latin1 } from '../string.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { DumpReader } from './dump-reader.ts';
 import { FOOTER_BYTES, OPCODES } from './format.ts';
 import { isMalformed } from './malformed.ts';
@@ -35,7 +35,7 @@ export function readLibraries(dump: Uint8Array): readonly string[] | { readonly 
     if (opcode !== OPCODES.library) return { problem: 'given type is not a function' };
     const reader = new DumpReader(dump.subarray(at + 1, end));
     try {
-      codes.push(latin1(reader.text()));
+      codes.push(latin1Of(reader.text()));
     } catch (error) {
       if (isMalformed(error)) return { problem: 'Failed loading library payload' };
       throw error;

@@ -1,6 +1,6 @@
 /** Reads a dump (format.ts). Errors are 'BYTES_MALFORMED', also while elements are read. */
 import type { InSteps } from '../../base/in-steps.ts';
-import { latin1 } from '../string.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { checkScore, DumpReader, readScore } from './dump-reader.ts';
 import { FOOTER_BYTES, FORMS, hasForm, hasValkeyNumbers, NODE_LISTPACK, NODE_TEXT, VERSION_MAX } from './format.ts';
 import { readIntset } from './intset.ts';
@@ -148,16 +148,16 @@ function* endingFields(reader: DumpReader): Generator<Field, void, undefined> {
   const count = reader.count();
   for (let i = 0; i < count; i++) {
     const after = reader.length();
-    const field = latin1(reader.text());
-    yield [field, latin1(reader.text()), after === 0 ? 0 : checkTime(firstMs + after - 1)];
+    const field = latin1Of(reader.text());
+    yield [field, latin1Of(reader.text()), after === 0 ? 0 : checkTime(firstMs + after - 1)];
   }
 }
 
 function* fieldsOfValkey(reader: DumpReader): Generator<Field, void, undefined> {
   const count = reader.count();
   for (let i = 0; i < count; i++) {
-    const field = latin1(reader.text());
-    const value = latin1(reader.text());
+    const field = latin1Of(reader.text());
+    const value = latin1Of(reader.text());
     const atMs = reader.time();
     // Valkey allows any time of 63 bits.
     yield [field, value, atMs === -1 ? 0 : Math.max(1, checkTime(Math.min(atMs, FIELD_TIME_MS_MAX)))];
@@ -185,7 +185,7 @@ function* listNodes(reader: DumpReader, hasListpacks: boolean): Generator<string
     const node = hasListpacks ? reader.length() : NODE_LISTPACK;
     if (node !== NODE_TEXT && node !== NODE_LISTPACK) throw malformed(`unknown node ${node} in a list`);
     const bytes = reader.text();
-    if (node === NODE_TEXT) yield latin1(bytes);
+    if (node === NODE_TEXT) yield latin1Of(bytes);
     else yield* hasListpacks ? readListpack(bytes) : readZiplist(bytes);
   }
 }
@@ -193,7 +193,7 @@ function* listNodes(reader: DumpReader, hasListpacks: boolean): Generator<string
 function* scored(reader: DumpReader, isBinary: boolean): Generator<readonly [string, number], void, undefined> {
   const count = reader.count();
   for (let i = 0; i < count; i++) {
-    const member = latin1(reader.text());
+    const member = latin1Of(reader.text());
     yield [member, checkScore(isBinary ? reader.double() : reader.doubleText())];
   }
 }

@@ -17,10 +17,10 @@
  * number of texts of all this.
  */
 import { mustExist } from '../../base/assert.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { type Int64, parseInt64Text } from '../integer.ts';
 import { entriesUpTo } from '../streams/read-counter.ts';
 import { ID_BYTES, ID_MIN, msOf, sequenceOf, type StreamId, streamId } from '../streams/stream-id.ts';
-import { latin1 } from '../string.ts';
 import type { DumpReader } from './dump-reader.ts';
 import { FORMS } from './format.ts';
 import { ListpackWriter, readListpack } from './listpack.ts';
@@ -142,8 +142,8 @@ function readIdempotence(reader: DumpReader): DumpedIdempotence {
   const durationSeconds = reader.length();
   const recordsMax = reader.length();
   const producers = times(reader.length(), () => ({
-    name: latin1(reader.text()),
-    records: times(reader.length(), () => ({ idempotentId: latin1(reader.text()), id: readId(reader) })),
+    name: latin1Of(reader.text()),
+    records: times(reader.length(), () => ({ idempotentId: latin1Of(reader.text()), id: readId(reader) })),
   }));
   return { durationSeconds, recordsMax, producers, addedCount: reader.u64(), duplicateCount: reader.u64() };
 }
@@ -162,7 +162,7 @@ function times<T>(count: number, read: (at: number) => T): readonly T[] {
 
 /** With its length, unlike the ids of pending entries. */
 function readNodeId(reader: DumpReader): StreamId {
-  const id = latin1(reader.text());
+  const id = latin1Of(reader.text());
   if (id.length !== ID_BYTES) throw malformed('an id has other than 16 bytes');
   return id;
 }
@@ -173,7 +173,7 @@ function readId(reader: DumpReader): StreamId {
 }
 
 function readGroup(reader: DumpReader, form: number): DumpedConsumerGroup {
-  const name = latin1(reader.text());
+  const name = latin1Of(reader.text());
   const lastId = readId(reader);
   const read = form === FORMS.stream5 ? UNKNOWN_COUNT : reader.u64();
   const delivered = new Map(
@@ -191,7 +191,7 @@ function readGroup(reader: DumpReader, form: number): DumpedConsumerGroup {
   };
   const pending: DumpedPending[] = [];
   const consumers = times(reader.length(), () => {
-    const consumer = latin1(reader.text());
+    const consumer = latin1Of(reader.text());
     const seenAtMs = reader.time();
     const activeAtMs = form >= FORMS.stream ? reader.time() : seenAtMs;
     for (const entry of times(reader.length(), takeNext)) pending.push({ ...entry, consumer });

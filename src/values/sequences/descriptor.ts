@@ -16,7 +16,7 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { varintSize } from '../../base/varint.ts';
 import { type Assembly, malformed, type Paging, readAll, stringBytes, type TypeDescriptor } from '../descriptor.ts';
 import { INT64_MAX, INT64_MIN } from '../integer.ts';
-import { asBuffer, latin1 } from '../string.ts';
+import { asBuffer } from '../string.ts';
 import {
   ANSWERS_PER_PAGE,
   type Answer,
@@ -25,7 +25,7 @@ import {
   IdempotencyWindow,
 } from './idempotency.ts';
 import { Sequence, type SequenceFields } from './sequence.ts';
-import { appendLatin1 } from '../../base/latin1.ts';
+import { appendLatin1, latin1Of } from '../../base/latin1.ts';
 
 /** The optional fields that a key record has. */
 const HAS = { max: 1, original: 2, originalMax: 4, incarnation: 8 } as const;
@@ -175,7 +175,7 @@ function writeAnswers(writer: ByteWriter, answers: readonly Answer[]): void {
 
 function readAnswers(reader: ByteReader, count: number): Answer[] {
   return Array.from({ length: count }, () => {
-    const id = latin1(reader.lengthPrefixed());
+    const id = latin1Of(reader.lengthPrefixed());
     if (id.length === 0 || id.length > IDEMPOTENCY_ID_BYTES_MAX) throw malformed(`an id of ${id.length} bytes`);
     const stored = readInt64(reader);
     const answer = { id, count: stored === 0n ? null : stored, last: readInt64(reader), atMs: reader.u64() };

@@ -4,12 +4,12 @@
  * The evaluation then starts again. So that few rounds are needed, each miss also prefetches what the request will
  * probably read next: its other keys, the elements that its arguments name, and the keys of the rest of its pipeline.
  */
+import { latin1Of } from '../../../base/latin1.ts';
 import { slotOfKey } from '../../../base/slots.ts';
 import { keyIndicesIfValid, keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { encodeElementKey, encodeRecordKey } from '../../../storage/data/keys.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
-import { latin1 } from '../../../values/string.ts';
 import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { BeforeRead } from '../../records/record-reader.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
@@ -180,7 +180,7 @@ function* elementsOf(request: Request, { slot, collection }: ElementOwner): Reco
   for (const { argv } of callsIn(request)) {
     for (const name of argv.slice(2)) {
       const isName = name.length <= ELEMENT_NAME_BYTES_MAX;
-      yield isName ? encodeElementKey(slot, collection.id, collection.storedName(latin1(name))) : null;
+      yield isName ? encodeElementKey(slot, collection.id, collection.storedName(latin1Of(name))) : null;
     }
   }
 }

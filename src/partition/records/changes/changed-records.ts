@@ -10,6 +10,7 @@
  * cheaper. Both ways yield the same changes.
  */
 import type { Slot, Timestamp } from '../../../base/ids.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import type { Clock } from '../../../base/platform.ts';
 import { slotOfRecord } from '../../../storage/data/keys.ts';
 import {
@@ -21,7 +22,6 @@ import { MvccIterator, type VersionPages } from '../../../storage/data/mvcc-iter
 import type { Selector } from '../../../storage/data/selectors.ts';
 import type { ChangeReader, RecordSource } from '../../../storage/data/types.ts';
 import { countBelow } from '../../../values/collections/name-ranges.ts';
-import { latin1 } from '../../../values/string.ts';
 import type { PastSource } from '../past/past-source.ts';
 import { hasSlot, type SlotSpan } from '../slot-spans.ts';
 
@@ -83,7 +83,7 @@ export class ChangedRecords {
 
   /** The number of keys before `bound`. */
   #positionOf(bound: Uint8Array): number {
-    return countBelow(this.#keys ?? [], latin1(bound));
+    return countBelow(this.#keys ?? [], latin1Of(bound));
   }
 }
 
@@ -175,7 +175,7 @@ class BoundedKeys {
   }
 
   add(key: Uint8Array): void {
-    const text = latin1(key);
+    const text = latin1Of(key);
     if (this.#keys === null || this.#keys.has(text)) return;
     this.#keys.add(text);
     this.#bytes += text.length;

@@ -12,6 +12,7 @@
  */
 import type { Timestamp } from '../../../base/ids.ts';
 import { prefixOfRange } from '../../../base/key-range.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { slotOfKey } from '../../../base/slots.ts';
 import { fail, tryAgain } from '../../../resp/errors.ts';
 import { boundsOfKeys, nameInSortKey } from '../../../storage/data/indexes/bounds.ts';
@@ -23,7 +24,7 @@ import { selectKeys } from '../../../storage/data/selectors.ts';
 import type { OpenedRecord } from '../../../storage/data/types.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
 import { decodeKeyRecord, ValueAssembly } from '../../../values/codec.ts';
-import { latin1, PAGE_BYTES, PagedString } from '../../../values/string.ts';
+import { PAGE_BYTES, PagedString } from '../../../values/string.ts';
 import { type Namespace, VALUE_TYPES } from '../../../values/value.ts';
 import { namespaceAt } from '../databases.ts';
 import { NAME_INDEX } from '../index-table.ts';
@@ -180,7 +181,7 @@ export class PartReader {
       }
       value = assembly.value();
     }
-    if (value instanceof PagedString) return latin1(value.joined());
+    if (value instanceof PagedString) return latin1Of(value.joined());
     return typeof value === 'string' ? value : null;
   }
 }

@@ -6,6 +6,7 @@
  */
 import { msOfTimestamp } from '../../../base/hlc.ts';
 import type { Timestamp } from '../../../base/ids.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import { allWhenSettled } from '../../../base/when-settled.ts';
 import type { PastKey } from '../../../commands/framework/view.ts';
 import { fail } from '../../../resp/errors.ts';
@@ -20,7 +21,7 @@ import { type DecodedKey, decodeKeyRecord, ValueAssembly } from '../../../values
 import { fieldExpiryOf, hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import { PackedCollection } from '../../../values/collections/packed.ts';
-import { latin1, PAGE_BYTES, PagedString } from '../../../values/string.ts';
+import { PAGE_BYTES, PagedString } from '../../../values/string.ts';
 import type { Namespace, Value } from '../../../values/value.ts';
 import { HISTORY_BYTES_MAX } from '../../limits.ts';
 import { flushesOf } from '../partition-state.ts';
@@ -116,7 +117,7 @@ export async function readRevisionValues(
     const found = await answerOf(readRevision(source, { namespace, key }, revision));
     const value = found instanceof ErrorReply ? undefined : found?.value;
     if (typeof value === 'string') return value;
-    return value instanceof PagedString ? latin1(value.joined()) : null;
+    return value instanceof PagedString ? latin1Of(value.joined()) : null;
   };
   const values: (string | null)[] = [];
   for (let bytes = 0; values.length < names.length && bytes < REVISIONS_BYTES; ) {

@@ -1,4 +1,5 @@
 /** KAHUNA.FORGET lists the records of KAHUNA.ONCE page by page, and deletes each page with an ordinary write. */
+import { itemsOf, textOf } from '../../../cluster/internal-replies.ts';
 import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
@@ -6,7 +7,6 @@ import { isUser, ownerOfRecord, SEQUENCES_OWNER } from '../../../commands/once/r
 import { fail, NOT_ALLOWED_IN_MULTI, SYNTAX_ERROR, uncertain } from '../../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import { textAt } from '../../arguments.ts';
-import { itemsOf, textOf } from '../../console/cells.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import type { Session } from '../../session/session.ts';
 
@@ -39,7 +39,7 @@ async function deleteRecords(session: Session, matchesOwner: (owner: string) => 
   let cursor = '0';
   do {
     const [next, page] = itemsOf(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
-    const keys = itemsOf(page)
+    const keys = itemsOf(page ?? null)
       .map(textOf)
       .filter((key) => matchesOwner(ownerOfRecord(key)));
     if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));

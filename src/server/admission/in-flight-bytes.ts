@@ -7,11 +7,11 @@
  */
 export const LARGE_BYTES = 1024 * 1024;
 /** Of the memory for clients. A leader then has room for the requests of several nodes. */
-const FLIGHT_SHARE = 1 / 8;
+const IN_FLIGHT_SHARE = 1 / 8;
 /** A request that was refused or abandoned keeps its room for this time, because the next one would be refused too. */
 const BACKOFF_MS = 1_000;
 
-export class FlightMemory {
+export class InFlightBytes {
   bytes = 0;
   readonly #live: { readonly clientBytesMax: number };
   /** Refused and abandoned requests that are still part of `bytes`, oldest first. */
@@ -34,6 +34,6 @@ export class FlightMemory {
   /** The size of the next request does not matter, so that it always fits at some time. */
   hasRoom(nowMs: number): boolean {
     while (this.backoffEndMs <= nowMs) this.bytes -= this.#backingOff.shift()?.bytes ?? 0;
-    return this.bytes <= FLIGHT_SHARE * this.#live.clientBytesMax;
+    return this.bytes <= IN_FLIGHT_SHARE * this.#live.clientBytesMax;
   }
 }
