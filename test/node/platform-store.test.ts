@@ -3,14 +3,16 @@
  * (test/storage/data/contracts.slow.test.ts).
  */
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { silentLogger } from '../../src/base/log.ts';
 import { nodeDisk } from '../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../src/node/platform/platform-store.ts';
 import { StoredDamage } from '../../src/storage/data/damage.ts';
-import type { KeyValueStore } from '../../src/storage/data/key-value-store.ts';
+import { type KeyValueStore, writeBatch } from '../../src/storage/data/key-value-store.ts';
 import { MemoryProcess, ProcessEnded } from '../doubles/memory-process.ts';
 
 describe('platform-store', () => {
@@ -65,6 +67,29 @@ describe('platform-store', () => {
     assert.equal(await store.approximateSize(range), 0);
     assert.deepEqual([await store.countBytes(range, 1e6), await store.countBytes(range, 500)], [11_000, 500]);
     await Promise.all([store.countBytes(range, 1e6), close(store)]);
+  });
+
+  it('ends a compaction although a writer goes on at the allowed rate', async () => {
+    const store = await open();
+    const batchBytes = 32 * 1024;
+    let count = 0;
+    // As in a node, each file spans all keys, and ends with a higher key than the last one.
+    const write = (): Promise<void> => {
+      const batch = store.batch();
+      for (let i = 0; i < batchBytes / 1024; i++) batch.put(Buffer.of(i, ...randomBytes(8)), randomBytes(1024));
+      batch.put(Buffer.from(`journal ${String(count++).padStart(6, '0')}`), Buffer.of(0));
+      return writeBatch(batch);
+    };
+    while (count < 400) await write();
+    let hasEnded = false;
+    const compaction = store.compactRange({ start: Buffer.of(3), end: Buffer.of(4) }).then(() => (hasEnded = true));
+    for (let left = 100; left > 0 && !hasEnded; left--) {
+      await write();
+      await Promise.race([compaction, setTimeout((1_000 * batchBytes) / store.writeRateMax, null, { ref: false })]);
+    }
+    assert.equal(hasEnded, true);
+    await store.compactRange({ start: Buffer.of(0), end: Buffer.of(0xff) });
+    assert.equal(store.writeRateMax, Number.POSITIVE_INFINITY);
   });
 
   it('refuses a database that another process has open, with a named error', async () => {

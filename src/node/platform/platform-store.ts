@@ -46,7 +46,7 @@ import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/
 import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { HeldFiles } from '../leveldb/held-files.ts';
 import { KeyFilter } from '../leveldb/key-filter.ts';
-import { levelZeroFiles, writeRateFor } from '../leveldb/level-zero.ts';
+import { LevelZero } from '../leveldb/level-zero.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
 import { ReaderThreads } from '../leveldb/reader-threads.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
@@ -141,15 +141,16 @@ class LevelStore implements KeyValueStore {
   readonly #gate = new WriteGate();
   readonly #writeBehind = new WriteBehind(() => this.#syncWriteAhead());
   readonly #options: PlatformStoreOptions;
+  readonly #levelZero: LevelZero;
   #readers: ReaderThreads | null = null;
   #heldFiles: HeldFiles | null = null;
   #filter: KeyFilter | null = null;
-  #levelZeroFiles = 0;
   #isClosing = false;
 
   constructor(database: Database, options: PlatformStoreOptions) {
     this.#options = options;
     this.#database = database;
+    this.#levelZero = new LevelZero(database, options.writeBufferBytes ?? WRITE_BUFFER_BYTES);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -201,10 +202,7 @@ class LevelStore implements KeyValueStore {
   }
 
   get writeRateMax(): number {
-    // Only writes add files, but compactions also remove them while none come.
-    const mayHaveRisen = Number.isFinite(writeRateFor(this.#levelZeroFiles)) && !this.#isClosing;
-    if (mayHaveRisen) this.#levelZeroFiles = levelZeroFiles(this.#database);
-    return writeRateFor(this.#levelZeroFiles);
+    return this.#isClosing ? Number.POSITIVE_INFINITY : this.#levelZero.writeRateMax;
   }
 
   batch(): StoreBatch {
@@ -214,10 +212,7 @@ class LevelStore implements KeyValueStore {
   readonly #written: Written = (bytes, filter) => {
     if (filter !== this.#filter) this.#filter?.scan();
     this.#writeBehind.written(bytes);
-    if (this.#isClosing) return;
-    const before = this.#levelZeroFiles;
-    this.#levelZeroFiles = levelZeroFiles(this.#database);
-    if (this.#levelZeroFiles !== before) void this.adaptToSize();
+    if (!this.#isClosing && this.#levelZero.written(bytes)) void this.adaptToSize();
   };
 
   snapshot(range: StoreRange, concurrency = 1): StoreSnapshot {
@@ -245,7 +240,7 @@ class LevelStore implements KeyValueStore {
   }
 
   async compactRange(range: StoreRange): Promise<void> {
-    await this.#database.compactRange(range.start, range.end);
+    await this.#levelZero.compactRange(range.start, range.end);
     await this.#heldFiles?.look();
   }
 

@@ -1,0 +1,23 @@
+/** The allowed rate of writes. The database is a double; platform-store.test.ts uses the real one. */
+import assert from 'node:assert/strict';
+import { LevelZero } from '../../src/node/leveldb/level-zero.ts';
+
+const BUFFER_BYTES = 1_000;
+
+describe('the rate that level 0 allows', () => {
+  it('falls with each write buffer during a manual compaction, and recovers at its end', async () => {
+    let end: () => void;
+    const database = { getProperty: () => '4', compactRange: () => new Promise<void>((resolve) => (end = resolve)) };
+    const levelZero = new LevelZero(database, BUFFER_BYTES);
+    const megabytesAfter = (buffers: number): number => {
+      levelZero.written(buffers * BUFFER_BYTES);
+      return levelZero.writeRateMax / 2 ** 20;
+    };
+    assert.equal(megabytesAfter(100), Infinity);
+    const compaction = levelZero.compactRange(Buffer.of(0), Buffer.of(1));
+    assert.deepEqual([1, 1, 1, 1].map(megabytesAfter), [Infinity, 32, 12.8, 5.12]);
+    end();
+    await compaction;
+    assert.equal(megabytesAfter(100), Infinity);
+  });
+});
