@@ -46,8 +46,9 @@ const PACES = {
   low: { roundMs: 500, share: 1 / 32, bytesMin: 16 * KB, rest: 0 },
 } as const;
 /**
- * On an ample disk, compactions wait while deletions go on, until they would free this much. Locks and queues delete
- * constantly, and LevelDB's own compactions remove most of that.
+ * On an ample disk, compactions wait while the store is busy, until they would free this much. Locks and queues delete
+ * constantly, and LevelDB's own compactions remove most of that. A bulk load or a snapshot would have to slow down for
+ * each compaction (bench: compat/bench/growth).
  */
 const POSTPONED_BYTES_MAX = 256 * MB;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
@@ -82,6 +83,8 @@ export class Compactor {
   #isSampled = false;
   /** True if a record was deleted since the last check. */
   #isDeleting = false;
+  /** Since the start of the last round. */
+  #writtenBytes = 0;
   #followUps = 0;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
@@ -93,6 +96,10 @@ export class Compactor {
     this.#options = options;
     this.#lastRoundMs = options.platform.clock.monotonicMs();
     this.#lookLater();
+  }
+
+  written(bytes: number): void {
+    this.#writtenBytes += bytes;
   }
 
   /** `region` comes from `regionOf`. */
@@ -164,13 +171,15 @@ export class Compactor {
     this.#isDeleting = false;
     if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
+    const isBusy = isDeleting || this.#writtenBytes >= PACES.ample.bytesMin;
+    this.#writtenBytes = 0;
     await this.#correctStoreSize();
     if (!this.#isSampled) await this.#sample();
     if (this.#followUps > 0 && (await this.#mayCompact())) {
       this.#followUps--;
       await this.#options.store.compactRange(NO_KEYS);
     }
-    for (const { first, last } of await this.#dueRuns(isDeleting)) {
+    for (const { first, last } of await this.#dueRuns(isBusy)) {
       const noted = this.#deletedBytes.slice(first, last + 1);
       const { start } = REGIONS[first] ?? NO_KEYS;
       const { end } = REGIONS[last] ?? NO_KEYS;
@@ -189,9 +198,9 @@ export class Compactor {
   }
 
   /** The regions to compact. Neighbours are joined, because they share files. */
-  async #dueRuns(isDeleting: boolean): Promise<readonly { readonly first: number; readonly last: number }[]> {
+  async #dueRuns(isBusy: boolean): Promise<readonly { readonly first: number; readonly last: number }[]> {
     const pace = this.#pace();
-    const bytesMin = isDeleting && pace === PACES.ample ? POSTPONED_BYTES_MAX : pace.bytesMin;
+    const bytesMin = isBusy && pace === PACES.ample ? POSTPONED_BYTES_MAX : pace.bytesMin;
     if (this.#deletedTotal() < bytesMin) return [];
     const runs: { readonly first: number; last: number }[] = [];
     let dueBytes = 0;

@@ -140,6 +140,7 @@ class CountingBatch implements StoreBatch {
       this.#batch.write(done);
     };
     space.beforeWrite(this.#putBytes);
+    this.#compactor.written(this.#putBytes);
     const cold = store.hasSlowReads ? [...this.#ofKeys.sampled, ...this.#ofOthers.sampled] : [];
     if (cold.length === 0) write();
     else void Promise.all(cold.map((key) => store.prefetch(key))).then(write);

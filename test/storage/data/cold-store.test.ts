@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { silentLogger } from '../../../src/base/log.ts';
 import { writeBatch } from '../../../src/storage/data/key-value-store.ts';
+import { isWithin } from '../../../src/storage/data/keys.ts';
 import { StoreView } from '../../../src/storage/data/snapshot.ts';
 import { ReclaimingStore } from '../../../src/storage/space/reclaiming-store.ts';
 import { watchColdReads } from '../../doubles/cold-reads.ts';
@@ -30,20 +31,32 @@ describe('a store with cold records', () => {
     cold = watchColdReads(device, store);
   });
 
-  it('estimates the size of deleted records without blocking', async () => {
+  function openReclaiming() {
     const time = new VirtualTime();
     const space = { level: 'ok', storeBytes: 0, beforeWrite: () => undefined, mayCompact: () => true };
-    let isCompacted = false;
-    store.compactRange = async () => (isCompacted = true);
-    const reclaiming = new ReclaimingStore({
-      store,
-      space,
-      platform: { clock: time, timers: time },
-      log: silentLogger,
-    });
+    const compacted = [];
+    store.compactRange = async (range) => compacted.push(range);
+    const platform = { clock: time, timers: time };
+    const reclaiming = new ReclaimingStore({ store, space, platform, log: silentLogger });
+    return { time, reclaiming, isCompacted: () => compacted.some((range) => isWithin(KEYS[0], range)) };
+  }
+
+  it('estimates the size of deleted records without blocking', async () => {
+    const { time, reclaiming, isCompacted } = openReclaiming();
     await writeAll(reclaiming, null);
-    await time.until(() => isCompacted);
+    await time.until(isCompacted);
     assert.equal(cold.blockingCount, 0);
+  });
+
+  it('frees a little space only after a bulk load has ended', async () => {
+    const { time, reclaiming, isCompacted } = openReclaiming();
+    await writeAll(reclaiming, null);
+    for (let round = 0; round < 6; round++) {
+      await writeAll(reclaiming, VALUE);
+      await time.pass(5_000);
+    }
+    assert.equal(isCompacted(), false);
+    await time.until(isCompacted);
   });
 
   it('seeks in a snapshot only where an iterator has read, even if the snapshot is released meanwhile', async () => {
