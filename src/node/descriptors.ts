@@ -5,13 +5,19 @@ const LINUX_LIMITS = '/proc/self/limits';
 
 /**
  * Descriptors that a node needs for other purposes: the log, links to its peers, snapshots, the admin service, and
- * clients that are being refused. The data store uses up to a fifth of the total in addition (leveldb/held-files.ts).
+ * clients that are being refused. The data store uses up to a fifth of the total in addition.
  */
 const OWN_DESCRIPTORS = 192;
 const STORE_SHARE = 0.2;
 
+let knownLimit: number | undefined;
+
 /** The limit of the operating system; Infinity if there is none or it is unknown. */
 export function readDescriptorsMax(): number {
+  return (knownLimit ??= readLimit());
+}
+
+function readLimit(): number {
   // The report has the limit on every system, but writing it delays the start.
   const found = existsSync(LINUX_LIMITS)
     ? /^Max open files +(\d+)/m.exec(readFileSync(LINUX_LIMITS, 'latin1'))
@@ -19,8 +25,9 @@ export function readDescriptorsMax(): number {
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
 }
 
-export function storeFilesWithin(descriptorsMax: number): number {
-  return Math.floor(descriptorsMax * STORE_SHARE);
+/** The descriptors for LevelDB's open tables. The held files (leveldb/held-files.ts) get as many again. */
+export function storeFilesMax(): number {
+  return Math.floor((readDescriptorsMax() * STORE_SHARE) / 2);
 }
 
 /** Maximum number of clients, so that the node itself never runs out of descriptors, which would end it. */

@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import { Level } from 'level';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { silentLogger } from '../../src/base/log.ts';
+import { createDatabase } from '../../src/node/leveldb/database.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
 import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
 import { ReaderThreads } from '../../src/node/leveldb/reader-threads.ts';
@@ -67,6 +68,18 @@ describe('a store that exceeds its cache', () => {
   afterEach(async () => {
     await store.close();
     rmSync(directory, { recursive: true, force: true });
+  });
+
+  it('keeps more tables open than LevelDB maps into memory, in proportion to its cache', async () => {
+    const [path, value] = [join(directory, 'tables'), Buffer.alloc(64 * 1024)];
+    const database = createDatabase(path, { cacheSize: 1024 * 1024, writeBufferSize: value.length });
+    // Each of these ascending records becomes a table.
+    for (let i = 0; i < 1_150; i++) await database.put(Buffer.of(i >> 8, i), value);
+    // This waits for the last table.
+    await database.compactRange(Buffer.of(0xff), Buffer.of(0xff));
+    const count = descriptorCount(path);
+    await database.close();
+    assert.ok(count > 32 && count < 96, `${count} files are open`);
   });
 
   it('prefetches on other threads, and ends the prefetches when it is closed', async () => {

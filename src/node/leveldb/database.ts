@@ -1,16 +1,23 @@
 /** LevelDB as the package `level` offers it, with the parts that its declarations leave out. */
 import { type ChainedBatch as ChainedBatchOf, Level } from 'level';
 import { assert } from '../../base/assert.ts';
+import { storeFilesMax } from '../descriptors.ts';
 
 const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
 /**
  * A compaction syncs each table at once, and the syncs of the Raft log queue behind it. With tables of 8 MiB, a lock
- * takes half as long again during a bulk load (bench: compat/bench/growth). That outweighs the cost of opening tables
- * again, of which LevelDB keeps 1,000 open.
+ * takes half as long again during a bulk load (bench: compat/bench/growth).
  */
 const TABLE_BYTES = 2 * 1024 * 1024;
 /** A compaction makes a system call for each block. At the default of 4 KiB, these take half of its CPU time. */
 const BLOCK_BYTES = 16 * 1024;
+/** LevelDB maps this many tables into memory. Each further one that it keeps open takes a descriptor. */
+const MAPPED_TABLES = 1_000;
+/**
+ * The memory of an open table's index and filter: half of this with records of 1 KB, and twice as much with short ones.
+ * A read takes three times as long if most tables must be opened first (bench: compat/bench/growth).
+ */
+const OPEN_TABLE_BYTES = 16 * 1024;
 
 /**
  * `level` declares only functions that browsers have too; under Node.js its class is that of classic-level, which can
@@ -36,15 +43,20 @@ export interface PinnedOptions {
   readonly highWaterMarkBytes: number;
 }
 
-export function createDatabase(
-  directory: string,
-  options: { readonly cacheSize: number; readonly writeBufferSize: number; readonly multithreading?: boolean },
-): Database {
+interface DatabaseOptions {
+  readonly cacheSize: number;
+  readonly writeBufferSize: number;
+  readonly multithreading?: boolean;
+}
+
+export function createDatabase(directory: string, options: DatabaseOptions): Database {
+  const unmappedTables = Math.min(Math.floor(options.cacheSize / OPEN_TABLE_BYTES), storeFilesMax());
   const database = new Level<Uint8Array, Uint8Array>(directory, {
     ...ENCODING,
     compression: true,
     blockSize: BLOCK_BYTES,
     maxFileSize: TABLE_BYTES,
+    maxOpenFiles: MAPPED_TABLES + unmappedTables,
     ...options,
   });
   assert(canCompact(database), 'level is not classic-level');

@@ -41,7 +41,7 @@ import {
 import type { Checkpoints } from '../../storage/data/wal/wal-holes.ts';
 import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
 import { WHOLE_STORE } from '../../storage/space/compactor.ts';
-import { readDescriptorsMax, storeFilesWithin } from '../descriptors.ts';
+import { storeFilesMax } from '../descriptors.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
 import { HeldFiles } from '../leveldb/held-files.ts';
@@ -104,17 +104,17 @@ export function storeOpener(
 export async function openPlatformStore(
   options: PlatformStoreOptions,
 ): Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }> {
-  const { directory, disk, process, log } = options;
+  const { directory, disk, process, log, cacheBytes = CACHE_BYTES, writeBufferBytes = WRITE_BUFFER_BYTES } = options;
   await disk.makeDirectory(directory);
   await loadHashes();
   const { isTailTorn } = await checkWriteAhead(options);
   const inspection = await inspect(directory);
   const database = createDatabase(directory, {
-    cacheSize: options.cacheBytes ?? CACHE_BYTES,
-    writeBufferSize: options.writeBufferBytes ?? WRITE_BUFFER_BYTES,
+    cacheSize: cacheBytes,
+    writeBufferSize: writeBufferBytes,
     multithreading: options.readerScript !== undefined,
   });
-  const store = new LevelStore(database, options);
+  const store = new LevelStore(database, { ...options, cacheBytes, writeBufferBytes });
   try {
     const threads = threadsBeforeFirstDatabase();
     await database.open();
@@ -136,21 +136,23 @@ export async function openPlatformStore(
 /** A batch has completed, and has added its keys to this filter. */
 type Written = (bytes: number, filter: KeyFilter | null) => void;
 
+type SizedOptions = PlatformStoreOptions & { readonly cacheBytes: number; readonly writeBufferBytes: number };
+
 class LevelStore implements KeyValueStore {
   readonly #database: Database;
   readonly #gate = new WriteGate();
   readonly #writeBehind = new WriteBehind(() => this.#syncWriteAhead());
-  readonly #options: PlatformStoreOptions;
+  readonly #options: SizedOptions;
   readonly #levelZero: LevelZero;
   #readers: ReaderThreads | null = null;
   #heldFiles: HeldFiles | null = null;
   #filter: KeyFilter | null = null;
   #isClosing = false;
 
-  constructor(database: Database, options: PlatformStoreOptions) {
+  constructor(database: Database, options: SizedOptions) {
     this.#options = options;
     this.#database = database;
-    this.#levelZero = new LevelZero(database, options.writeBufferBytes ?? WRITE_BUFFER_BYTES);
+    this.#levelZero = new LevelZero(database, options.writeBufferBytes);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -176,7 +178,7 @@ class LevelStore implements KeyValueStore {
 
   /** While all tables fit into the cache, reads are short and cause few compactions. */
   async adaptToSize(): Promise<void> {
-    const { readerScript: script, directory, log, cacheBytes = CACHE_BYTES } = this.#options;
+    const { readerScript: script, directory, log, cacheBytes } = this.#options;
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
     const threadCountMax = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
     this.#readers ??= new ReaderThreads({ script, directory, log, threadCountMax });
@@ -185,7 +187,7 @@ class LevelStore implements KeyValueStore {
   }
 
   #holdFiles(): HeldFiles {
-    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesWithin(readDescriptorsMax())));
+    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesMax()));
   }
 
   /** A listing of the directory for each sync would take time in proportion to the size of the store. */
