@@ -67,7 +67,7 @@ describe('leaderships', () => {
   });
 
   it('wait until the preferred node has had the time to apply what it missed, in any partition', () => {
-    for (const phase of ['receiving the log', 'applying the log']) {
+    for (const phase of ['receiving the log', 'applying the log', 'installing a snapshot']) {
       const { checkAt } = setUp(5_000);
       assert.deepEqual(checkAt(20_000, [{ group: 2, node: 1, phase }]), []);
       assert.deepEqual(checkAt(21_000), []);
