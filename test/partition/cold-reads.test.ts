@@ -4,6 +4,7 @@ import { encode } from '../../src/base/schema.ts';
 import { commitSpec, prepareSpec, resolveSpec, statusSpec } from '../../src/partition/evaluate/steps/participant.ts';
 import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PREFETCHES_MAX } from '../../src/storage/data/indexes/types.ts';
+import { isElement } from '../../src/storage/data/keys.ts';
 import { watchColdReads } from '../doubles/cold-reads.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TestLeader } from './leader.ts';
@@ -46,7 +47,7 @@ describe('a cold key', () => {
     for (const argv of commands) await leader.ask(...argv);
     await endReads();
     await leader.data.sync();
-    leader.begin();
+    await leader.takeOver();
     cold = watchColdReads(disk, store, () => new Promise((resolve) => reads.push(resolve)));
   }
 
@@ -203,6 +204,15 @@ describe('a cold key', () => {
       assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
     });
 
+    it('does not block the next leader of a prepared participant', async () => {
+      disk.hasSlowReads = false;
+      submitStep(prepareSpec, intent);
+      await makeCold();
+      submitStep(resolveSpec, { id, timestamp: 2 ** 53 - 1_000 });
+      await endReads();
+      assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
+    });
+
     it('keeps its value if the transaction is aborted during the read', async () => {
       submitStep(commitSpec, commit);
       submitStep(statusSpec, intent);
@@ -222,16 +232,40 @@ describe('a cold key', () => {
     assert.equal(await leader.ask('DBSIZE'), ':206');
   });
 
-  it('does not block when it expires', async () => {
-    // The sweeper reads only what it has just scanned.
-    leader.leaderState.swept.sweep = () => ({ count: 0 });
-    leader.nowMs += 61_000;
-    // Each step of the search in the index takes a round.
+  /** Each step of a search in the index, and each read that depends on another, takes a round. */
+  async function runBackgroundWork(): Promise<void> {
     for (let round = 0; round < 20; round++) {
       leader.leaderState.runDue(leader.nowMs);
       await endReads();
     }
-    assert.deepEqual([await leader.ask('DBSIZE'), cold.blockingCount], [':206', 0]);
+  }
+
+  for (const [what, commands, keyCount] of [
+    ['it expires', [], 206],
+    ['it expires with its pages', [['PEXPIRE', 'paged', '1000']], 205],
+    ['all its fields expire', [['HPEXPIRE', 'hash', '1000', 'FIELDS', '200', ...FIELDS]], 205],
+  ]) {
+    it(`does not block when ${what}`, async () => {
+      await makeCold(...commands);
+      // The sweeper would prefetch the key of the hash.
+      leader.leaderState.sweeper.tick = () => undefined;
+      leader.nowMs += 61_000;
+      await runBackgroundWork();
+      assert.deepEqual([await leader.ask('DBSIZE'), cold.blockingCount], [`:${keyCount}`, 0]);
+    });
+  }
+
+  it('does not block the sweeper, which looks up the owner of its elements', async () => {
+    const { swept } = leader.leaderState;
+    const sweep = swept.sweep.bind(swept);
+    let elementCount = 0;
+    swept.sweep = (records) => {
+      elementCount += records.filter(({ recordKey }) => isElement(recordKey)).length;
+      return sweep(records);
+    };
+    leader.nowMs += 1_000;
+    await runBackgroundWork();
+    assert.deepEqual([elementCount >= FIELDS.length, cold.blockingCount], [true, 0]);
   });
 
   it('does not block the applier, which copies it for the history', async () => {

@@ -131,7 +131,8 @@ describe('sweeper', () => {
       found.push(...records.map((record) => record.key));
       return { count: 0, mayHoldExpired: false, areLasting: true };
     };
-    const target = { isOver: false, isBusy: false, appliedIndex: 1, sweep, wakeAt: () => stepped() };
+    const prefetchOwners = () => Promise.resolve();
+    const target = { isOver: false, isBusy: false, appliedIndex: 1, prefetchOwners, sweep, wakeAt: () => stepped() };
     const sweeper = new Sweeper({ data, range: slotRange(SLOT, SLOT), group: 1, clock: new VirtualTime() }, target);
     for (const expected of [[], ['b']]) {
       await new Promise<void>((resolve, reject) => {

@@ -71,6 +71,8 @@ export interface SweepTarget {
   readonly appliedIndex: LogIndex;
   /** The entry that holds the last change, or will hold it. */
   readonly lastChangeIndex: LogIndex;
+  /** Prefetches the keys that the elements among these records belong to, which `sweep` looks up. */
+  prefetchOwners(records: readonly ScannedRecord[]): Promise<void>;
   /** Deletes dead records among these, and has expired ones deleted. */
   sweep(records: readonly ScannedRecord[]): Swept;
   /** Asks for `tick` at this monotonic time (ms). */
@@ -228,6 +230,8 @@ export class Sweeper {
   ): Promise<{ readonly records: readonly ScannedRecord[]; readonly next: Uint8Array | undefined }> {
     const budget = { entries: ENTRIES_PER_STEP, bytes: BYTES_PER_STEP };
     const { versions, cursor } = await readPage(this.#data, { range, keysOnly, countMax: RECORDS_PER_STEP, budget });
-    return { records: versions.map(scannedRecord), next: cursor?.next };
+    const records = versions.map(scannedRecord);
+    await this.#target.prefetchOwners(records);
+    return { records, next: cursor?.next };
   }
 }

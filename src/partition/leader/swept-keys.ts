@@ -8,6 +8,7 @@ import { decodeRecordKey, isElement } from '../../storage/data/keys.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { idsOf, isStoredApart } from '../../values/stored-ids.ts';
+import { ColdRecords } from '../records/cold-records.ts';
 import type { ScannedRecord } from '../records/scanned-record.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { ExpiredRecords } from './expiry/expired-records.ts';
@@ -23,6 +24,9 @@ interface Owner {
 }
 
 const LASTING_OWNER: Owner = { mayHoldExpired: false, hasFieldTtls: false };
+
+/** An owner is found by reading its owner record, its key, and perhaps the key's pages. */
+const OWNER_READS = 3;
 
 interface FoundCollection {
   readonly id: string;
@@ -73,6 +77,18 @@ export class SweptKeys implements SweepTarget {
 
   get lastChangeIndex(): LogIndex {
     return this.#evaluator.lastChangeIndex;
+  }
+
+  async prefetchOwners(records: readonly ScannedRecord[]): Promise<void> {
+    const { prefetcher } = this.#host.reader;
+    if (!prefetcher.isActive) return;
+    const slots = new Map(records.filter(({ recordKey }) => isElement(recordKey)).map(({ key, slot }) => [key, slot]));
+    for (let round = 0; round < OWNER_READS && !this.isOver && !this.isBusy; round++) {
+      const cold = new ColdRecords(prefetcher);
+      for (const [id, slot] of slots) cold.attempt((before) => this.#parts.records.ownerOf(slot, id, before));
+      if (cold.count === 0) return;
+      await cold.fetch();
+    }
   }
 
   sweep(records: readonly ScannedRecord[]): Swept {

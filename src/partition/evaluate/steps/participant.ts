@@ -158,12 +158,15 @@ function* resolve(view: EvaluationView, { id, timestamp, isDeferrable }: Resolve
 
 /** Makes the changes of a prepared participant, unless `timestamp` is 0, and deletes its record. */
 function* applyDecision(view: EvaluationView, { id, writes }: Intent, timestamp: Timestamp): InSteps<void> {
+  const record = { namespace: TRANSACTION_NAMESPACE, key: preparedKey(view.participants, id) };
+  // They are cold if an earlier leader has prepared the participant.
+  view.stored.cold.expect(timestamp === 0 ? [record] : [record, ...writes]);
   if (timestamp !== 0) {
     view.clock.commitAt(timestamp);
     view.changes.isDecided = true;
     yield* apply(view, writes);
   }
-  view.remove(TRANSACTION_NAMESPACE, preparedKey(view.participants, id));
+  view.remove(record.namespace, record.key);
 }
 
 /** At the anchor: answers how the transaction was decided. If it was not, it is aborted now. */

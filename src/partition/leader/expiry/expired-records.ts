@@ -15,7 +15,7 @@ import { WrongPartition } from '../../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../../limits.ts';
-import type { LoadedKey } from '../../records/record-reader.ts';
+import type { BeforeRead, LoadedKey } from '../../records/record-reader.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
@@ -49,17 +49,18 @@ export class ExpiredRecords {
   }
 
   /** Loads the record if it has expired. False if it must be tried again later. Call it between evaluations. */
-  load(record: RecordName, nowMs: number): boolean {
-    if (record.kind === 'element') return this.#loadField(record, nowMs);
-    this.#loadKey(record, nowMs);
+  load(record: RecordName, nowMs: number, before?: BeforeRead): boolean {
+    if (record.kind === 'element') return this.#loadField(record, nowMs, before);
+    this.#loadKey(record, nowMs, before);
     return true;
   }
 
   /** The key that the owner record of an id names. It may hold another value by now. */
-  ownerOf(slot: Slot, id: string): FoundKey | undefined {
-    const owner = this.#host.reader.readElement(slot, id, '');
+  ownerOf(slot: Slot, id: string, before?: BeforeRead): FoundKey | undefined {
+    const owner = this.#host.reader.readElement(slot, id, '', before);
+    if (owner === undefined) return undefined;
     try {
-      return owner === undefined ? undefined : this.#find({ namespace: owner.charCodeAt(0), key: owner.slice(1) });
+      return this.#find({ namespace: owner.charCodeAt(0), key: owner.slice(1) }, before);
     } catch (thrown) {
       // A split never separates a live key from its records, but a flush leaves their owner record behind.
       if (thrown instanceof WrongPartition) return undefined;
@@ -67,8 +68,8 @@ export class ExpiredRecords {
     }
   }
 
-  #loadKey(name: KeyName, nowMs: number): void {
-    const { stored } = this.#find(name);
+  #loadKey(name: KeyName, nowMs: number, before?: BeforeRead): void {
+    const { stored } = this.#find(name, before);
     // Only a sequence can be too long to be read at once, and it does not expire.
     if (stored === undefined || stored.value === null) return;
     const { value, expiresAtMs } = stored;
@@ -78,14 +79,14 @@ export class ExpiredRecords {
     this.loadedBytes += this.#parts.view.stored.admit(name.namespace, name.key, value, stored).memoryBytes;
   }
 
-  #loadField({ slot, key: id, element }: RecordName, nowMs: number): boolean {
+  #loadField({ slot, key: id, element }: RecordName, nowMs: number, before?: BeforeRead): boolean {
     const { reader, appliedIndex } = this.#host;
     const { residents, changes } = this.#parts.view;
-    const payload = reader.readElement(slot, id, element);
+    const payload = reader.readElement(slot, id, element, before);
     if (payload === undefined || !hasFieldExpired(fieldExpiryOf(payload), nowMs)) return true;
     // The owner record does not name the key that holds the hash yet.
     if (changes.moved.has(id) || this.#parts.staged.keeps(id)) return this.#afterApplying();
-    const resident = this.#holderOf(slot, id);
+    const resident = this.#holderOf(slot, id, before);
     const hash = resident?.value;
     if (resident === undefined || !isCollectionWith(id, hash)) return true;
     const name = hash.nameOf(element);
@@ -108,17 +109,17 @@ export class ExpiredRecords {
   }
 
   /** The owner of a collection, in memory. It is loaded only if it still holds the collection. */
-  #holderOf(slot: Slot, id: string): ResidentKey | undefined {
-    const owner = this.ownerOf(slot, id);
+  #holderOf(slot: Slot, id: string, before?: BeforeRead): ResidentKey | undefined {
+    const owner = this.ownerOf(slot, id, before);
     if (owner?.stored === undefined || !isCollectionWith(id, owner.stored.value)) return owner?.resident;
     return this.#parts.view.stored.admit(owner.namespace, owner.key, owner.stored.value, owner.stored);
   }
 
-  #find({ namespace, key }: KeyName): FoundKey {
+  #find({ namespace, key }: KeyName, before?: BeforeRead): FoundKey {
     const { residents, namespaces } = this.#parts.view;
     const resident = residents.get(namespace, key);
     const isKnown = resident !== undefined || residents.isFullyLoaded(namespace);
-    const read = isKnown ? undefined : this.#host.reader.readKey(namespace, key);
+    const read = isKnown ? undefined : this.#host.reader.readKey(namespace, key, before);
     if (read === undefined || read.timestamp <= namespaces.flushedAt(namespace))
       return { namespace, key, resident, stored: undefined };
     return { namespace, key, resident, stored: read.unread === undefined ? read : { ...read, value: read.unread } };

@@ -161,7 +161,7 @@ export class Expiries {
     let checked = 0;
     this.#stored.take(
       nowMs,
-      ({ key }) => records.load(decodeRecordKey(key), nowMs),
+      ({ key }, before) => records.load(decodeRecordKey(key), nowMs, before),
       () => checked++ < CHECKED_PER_CYCLE_MAX && records.loadedCount < countEnd && records.loadedBytes < bytesEnd,
     );
   }

@@ -10,7 +10,10 @@
  */
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
 import { type IndexEntry, type IndexQuery, PREFETCHES_MAX } from '../../../storage/data/indexes/types.ts';
+import { EXPIRED_PER_CYCLE_MAX } from '../../limits.ts';
+import { ColdRecords } from '../../records/cold-records.ts';
 import { EXPIRY_INDEX } from '../../records/expiry-index.ts';
+import type { BeforeRead } from '../../records/record-reader.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
 /** Entries that one page visits, and pages of one call. They include the entries of the node's other partitions. */
@@ -34,6 +37,8 @@ export class StoredExpiries {
   /** The prefetch in flight, and how many the next page has had. */
   #prefetching: Promise<unknown> | null = null;
   #prefetchCount = 0;
+  /** The prefetch in flight for entries that were offered. */
+  #fetchingRecords: Promise<unknown> | null = null;
 
   constructor(host: Pick<LeaderHost, 'data' | 'slots'>) {
     this.#host = host;
@@ -71,24 +76,23 @@ export class StoredExpiries {
   }
 
   /**
-   * Offers the entries that are due, in order, while `hasTime` holds and their records are not cold. An entry stays
-   * queued unless it is taken.
+   * Offers the entries that are due, in order, while `hasTime` holds. An entry stays queued unless it is taken. One that
+   * needs a cold record is offered again when that has been prefetched.
    */
-  take(nowMs: number, isTaken: (entry: IndexEntry) => boolean, hasTime: () => boolean): void {
+  take(nowMs: number, isTaken: (entry: IndexEntry, before: BeforeRead) => boolean, hasTime: () => boolean): void {
     this.#readUpTo(nowMs, false);
-    const { prefetcher } = this.#host.data;
+    if (this.#fetchingRecords !== null) return;
+    const cold = new ColdRecords(this.#host.data.prefetcher);
     const kept: IndexEntry[] = [];
     let offered = 0;
     for (const entry of this.#queue) {
-      if (entry.position > nowMs || !hasTime()) break;
-      if (prefetcher.isCold(entry.key)) {
-        void prefetcher.fetch(this.#queue.slice(offered).map(({ key }) => key));
-        break;
-      }
+      if (entry.position > nowMs || cold.count >= EXPIRED_PER_CYCLE_MAX || !hasTime()) break;
       offered++;
-      if (!isTaken(entry)) kept.push(entry);
+      if (cold.attempt((before) => isTaken(entry, before)) !== true) kept.push(entry);
     }
     this.#queue = kept.concat(this.#queue.slice(offered));
+    this.#fetchingRecords = cold.fetch();
+    void this.#fetchingRecords?.then(() => (this.#fetchingRecords = null));
   }
 
   #readUpTo(nowMs: number, mayBlock: boolean): void {
