@@ -20,4 +20,12 @@ describe('the rate that level 0 allows', () => {
     await compaction;
     assert.equal(megabytesAfter(100), Infinity);
   });
+
+  it('counts a file once if the manual compaction has not taken it', () => {
+    const database = { getProperty: () => '6', compactRange: () => new Promise(() => undefined) };
+    const levelZero = new LevelZero(database, BUFFER_BYTES);
+    void levelZero.compactRange(Buffer.of(0), Buffer.of(1));
+    levelZero.written(6 * BUFFER_BYTES);
+    assert.equal(levelZero.writeRateMax / 2 ** 20, 32);
+  });
 });

@@ -21,8 +21,8 @@ export class LevelZero {
   readonly #writeBufferBytes: number;
   #fileCount = 0;
   #manualCount = 0;
-  /** Bytes that were written during the present manual compaction. Each write buffer of them becomes a file. */
-  #manualBytes = 0;
+  /** The files that level 0 would have if the present manual compaction had taken none. Each write buffer adds one. */
+  #uncompactedCount = 0;
 
   constructor(database: Database, writeBufferBytes: number) {
     this.#database = database;
@@ -38,24 +38,24 @@ export class LevelZero {
 
   /** Call it after each batch. Returns true if the number of files has changed. */
   written(bytes: number): boolean {
-    if (this.#manualCount > 0) this.#manualBytes += bytes;
+    if (this.#manualCount > 0) this.#uncompactedCount += bytes / this.#writeBufferBytes;
     const before = this.#fileCount;
     this.#countFiles();
     return this.#fileCount !== before;
   }
 
   async compactRange(start: Uint8Array, end: Uint8Array): Promise<void> {
-    this.#manualCount++;
+    if (this.#manualCount++ === 0) this.#uncompactedCount = this.#fileCount;
     try {
       await this.#database.compactRange(start, end);
     } finally {
       this.#manualCount--;
-      this.#manualBytes = 0;
+      this.#uncompactedCount = 0;
     }
   }
 
   #rate(): number {
-    return writeRateFor(this.#fileCount + Math.floor(this.#manualBytes / this.#writeBufferBytes));
+    return writeRateFor(Math.max(this.#fileCount, Math.floor(this.#uncompactedCount)));
   }
 
   /** It takes LevelDB's mutex. */
