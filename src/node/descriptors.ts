@@ -1,4 +1,4 @@
-/** Computes the maximum number of clients from the files and sockets that this process may open. */
+/** Divides the files and sockets that this process may open between its clients and its data store. */
 import { existsSync, readFileSync } from 'node:fs';
 
 const LINUX_LIMITS = '/proc/self/limits';
@@ -25,7 +25,7 @@ function readLimit(): number {
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
 }
 
-/** The descriptors for LevelDB's open tables. The held files (leveldb/held-files.ts) get as many again. */
+/** The limit for each of the store's two uses: LevelDB's open tables, and the held files (leveldb/held-files.ts). */
 export function storeFilesMax(): number {
   return Math.floor((readDescriptorsMax() * STORE_SHARE) / 2);
 }

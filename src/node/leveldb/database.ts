@@ -14,7 +14,7 @@ const BLOCK_BYTES = 16 * 1024;
 /** LevelDB maps this many tables into memory. Each further one that it keeps open takes a descriptor. */
 const MAPPED_TABLES = 1_000;
 /**
- * The memory of an open table's index and filter: half of this with records of 1 KB, and twice as much with short ones.
+ * The index and the filter of an open table take 8 KB of memory with records of 1 KB, and 32 KB with short ones.
  * A read takes three times as long if most tables must be opened first (bench: compat/bench/growth).
  */
 const OPEN_TABLE_BYTES = 16 * 1024;

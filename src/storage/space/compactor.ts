@@ -51,6 +51,8 @@ const PACES = {
  * each compaction (bench: compat/bench/growth).
  */
 const POSTPONED_BYTES_MAX = 256 * MB;
+/** The store is busy while it deletes, or writes at this rate, at which LevelDB compacts every few minutes anyway. */
+const BUSY_BYTES_PER_MS = 400;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
 const STEP_BYTES_MAX = 64 * MB;
 /** Number of leading key bytes that are used to find the middle of a range. */
@@ -169,9 +171,10 @@ export class Compactor {
     const { clock } = this.#options.platform;
     const isDeleting = this.#isDeleting;
     this.#isDeleting = false;
-    if (this.#isClosed || clock.monotonicMs() - this.#lastRoundMs < this.#pace().roundMs) return;
+    const elapsedMs = clock.monotonicMs() - this.#lastRoundMs;
+    if (this.#isClosed || elapsedMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
-    const isBusy = isDeleting || this.#writtenBytes >= PACES.ample.bytesMin;
+    const isBusy = isDeleting || this.#writtenBytes >= BUSY_BYTES_PER_MS * elapsedMs;
     this.#writtenBytes = 0;
     await this.#correctStoreSize();
     if (!this.#isSampled) await this.#sample();
