@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { encode } from '../../src/base/schema.ts';
 import { commitSpec, prepareSpec, resolveSpec, statusSpec } from '../../src/partition/evaluate/steps/participant.ts';
-import { lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
+import { findSpec } from '../../src/partition/evaluate/steps/reservations.ts';
+import { checkSpec, lockSpec, readSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { PREFETCHES_MAX } from '../../src/storage/data/indexes/types.ts';
 import { isElement } from '../../src/storage/data/keys.ts';
 import { watchColdReads } from '../doubles/cold-reads.ts';
@@ -175,6 +176,13 @@ describe('a cold key', () => {
     assert.deepEqual([reads.length, (await endReads()).length, cold.blockingCount], [3, 1, 0]);
   });
 
+  it('does not block a step that looks for the first existing key, or checks versions', async () => {
+    const namesOf = (keys) => keys.map((key) => ({ namespace: 0, key, version: 1 }));
+    submitStep(findSpec, namesOf(FIELDS.slice(0, 20)));
+    submitStep(checkSpec, { term: 0, checks: namesOf(FIELDS.slice(20, 40)) });
+    assert.deepEqual([reads.length, (await endReads()).length, cold.blockingCount], [40, 2, 0]);
+  });
+
   describe('that a transaction sets without having read it', () => {
     const id = { node: 5, epoch: 1, counter: 1 };
     const writes = ['a', 'b'].map((key) => ({ namespace: 0, key, object: { value: 'x', expiresAtMs: 0 } }));
@@ -255,6 +263,13 @@ describe('a cold key', () => {
     });
   }
 
+  it('expires although its record never stays cached', async () => {
+    leader.data.prefetcher.isCold = (key) => Buffer.from(key).includes('expiring');
+    leader.nowMs += 61_000;
+    await runBackgroundWork();
+    assert.equal(await leader.ask('DBSIZE'), ':206');
+  });
+
   it('does not block the sweeper, which looks up the owner of its elements', async () => {
     const { swept } = leader.leaderState;
     const sweep = swept.sweep.bind(swept);
@@ -268,13 +283,19 @@ describe('a cold key', () => {
     assert.deepEqual([elementCount >= FIELDS.length, cold.blockingCount], [true, 0]);
   });
 
-  it('does not block the applier, which copies it for the history', async () => {
-    leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
-    await leader.ask('FLUSHALL');
-    await leader.ask('SET', 'a', 'new');
-    await endReads();
-    assert.deepEqual([leader.appliedIndex, cold.blockingCount], [leader.lastIndex, 0]);
-  });
+  for (const [what, argv] of [
+    ['copies it', ['SET', 'a', 'new']],
+    ['copies it in a long entry', ['MSET', 'a', 'new', ...FIELDS.flatMap((key) => [key, 'x'.repeat(2_000)])]],
+    ['marks its beginning', ['KAHUNA.SET', 'a', 'new', 'NOHISTORY']],
+  ]) {
+    it(`does not block the applier, which ${what} for the history`, async () => {
+      leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
+      await leader.ask('FLUSHALL');
+      assert.doesNotMatch(await leader.ask(...argv), /^-/);
+      await endReads();
+      assert.deepEqual([leader.appliedIndex, cold.blockingCount], [leader.lastIndex, 0]);
+    });
+  }
 
   it('does not make the rest of its pipeline run in one slice', async () => {
     leader.submit('first', ['GET', 'a'], { sessionOrder: 100 });

@@ -223,7 +223,7 @@ export class Sweeper {
       this.#position = rangeOfKeyRecord(last.recordKey).end;
   }
 
-  /** Reads only the keys of records, because deleting needs no payloads, and those of long strings are large. */
+  /** Reads a page, and prefetches what its sweep needs. Deleting needs only keys, and payloads may be large. */
   async #read(
     range: RecordRange,
     keysOnly: boolean,

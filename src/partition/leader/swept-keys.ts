@@ -8,7 +8,7 @@ import { decodeRecordKey, isElement } from '../../storage/data/keys.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { idsOf, isStoredApart } from '../../values/stored-ids.ts';
-import { ColdRecords } from '../records/cold-records.ts';
+import { BackgroundReads, STOPS_MAX } from '../records/background-reads.ts';
 import type { ScannedRecord } from '../records/scanned-record.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { ExpiredRecords } from './expiry/expired-records.ts';
@@ -24,9 +24,6 @@ interface Owner {
 }
 
 const LASTING_OWNER: Owner = { mayHoldExpired: false, hasFieldTtls: false };
-
-/** An owner is found by reading its owner record, its key, and perhaps the key's pages. */
-const OWNER_READS = 3;
 
 interface FoundCollection {
   readonly id: string;
@@ -83,11 +80,11 @@ export class SweptKeys implements SweepTarget {
     const { prefetcher } = this.#host.reader;
     if (!prefetcher.isActive) return;
     const slots = new Map(records.filter(({ recordKey }) => isElement(recordKey)).map(({ key, slot }) => [key, slot]));
-    for (let round = 0; round < OWNER_READS && !this.isOver && !this.isBusy; round++) {
-      const cold = new ColdRecords(prefetcher);
-      for (const [id, slot] of slots) cold.attempt((before) => this.#parts.records.ownerOf(slot, id, before));
-      if (cold.count === 0) return;
-      await cold.fetch();
+    for (let round = 0; round < STOPS_MAX && slots.size > 0 && !this.isOver && !this.isBusy; round++) {
+      const reads = new BackgroundReads(prefetcher);
+      for (const [id, slot] of slots)
+        if (reads.attempt((before) => this.#parts.records.ownerOf(slot, id, before)) !== null) slots.delete(id);
+      await reads.fetch();
     }
   }
 

@@ -238,7 +238,7 @@ export class Applier {
     if (last === undefined) return;
     this.#queue.splice(0, count);
     this.#isApplying = true;
-    const { index, term } = last;
+    const { index, term, data } = last;
     this.#handedIndex = index;
     const applied = (): void => {
       this.#isApplying = false;
@@ -269,13 +269,18 @@ export class Applier {
         this.#giveUpBatch();
       }
     };
-    const prefetching = holds === null && split === null ? this.#data.prefetchReplaced(changes) : null;
-    if (prefetching !== null) void prefetching.then(apply);
-    else if (holds !== null) void this.#events.holdsChanged(holds).then(apply);
-    else if (split === null) apply();
+    const prefetchAndApply = (): void => {
+      const all = (): readonly RecordChange[] =>
+        long === null ? changes.all() : [...decodeLongEntry(data).pieces()].flat();
+      const prefetching = this.#data.prefetchReplaced({ all });
+      if (prefetching === null) apply();
+      else void prefetching.then(apply);
+    };
+    if (holds !== null) void this.#events.holdsChanged(holds).then(prefetchAndApply);
+    else if (split === null) prefetchAndApply();
     else {
       void this.#events.splitting({ index, split, first: splitOff(beforeSplit, split) }).then((hasBegun) => {
-        if (hasBegun) apply();
+        if (hasBegun) prefetchAndApply();
         else this.#giveUpBatch();
       });
     }

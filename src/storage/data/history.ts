@@ -31,7 +31,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { encodeVersionKey, isKeyRecord } from './keys.ts';
+import { encodeHistoryStartKey, encodeVersionKey, isKeyRecord } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import { HISTORY_KEY, type HistoryMode, sealMetadata, STORED_HISTORY, type StoredHistory } from './metadata.ts';
 import { sealedTimestamp, sealTombstone, startsHistory } from './records.ts';
@@ -178,14 +178,20 @@ export class History {
       }
       const isSecond = change.replaces === change.timestamp;
       const isExact = !isSecond && isKeyRecord(change.key);
-      if (this.mayCopy(change)) this.#keepReplaced(batch, change);
+      if (this.#mayCopy(change)) this.#keepReplaced(batch, change);
       // The second change of a record in one transaction has overwritten the version of the first one.
       if (!isSecond || change.sealed === null) this.#superseded.add(change, isExact);
     }
   }
 
+  /** The stored keys that `addVersions` may read for a change. */
+  keysReadFor(change: RecordChange): readonly Uint8Array[] {
+    if (change.sealed !== null && startsHistory(change.sealed)) return [encodeHistoryStartKey(change.key)];
+    return this.#mayCopy(change) ? [change.key] : [];
+  }
+
   /** True if the version that the change replaces may have no copy yet, so that it must be read. */
-  mayCopy({ key, replaces, timestamp, isReplacedUnknown = false }: RecordChange): boolean {
+  #mayCopy({ key, replaces, timestamp, isReplacedUnknown = false }: RecordChange): boolean {
     if (replaces === 0) return false;
     return replaces <= this.#since || replaces === timestamp || isReplacedUnknown || !isKeyRecord(key);
   }

@@ -155,7 +155,7 @@ class KeyValueDataStore implements DataStore {
   prefetchReplaced(changes: { all(): readonly RecordChange[] }): Promise<unknown> | null {
     const { prefetcher } = this;
     if (!prefetcher.isActive || !this.keepsHistory) return null;
-    return prefetcher.fetch(changes.all().flatMap((change) => (this.#history.mayCopy(change) ? [change.key] : [])));
+    return prefetcher.fetch(changes.all().flatMap((change) => this.#history.keysReadFor(change)));
   }
 
   get writeRateMax(): number {

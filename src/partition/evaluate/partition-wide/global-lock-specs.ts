@@ -92,7 +92,9 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
   const objects: FetchedObject[] = [];
   const isStepDue = everyFew();
   let bytes = 0;
-  for (const { namespace, key } of located(view, keys)) {
+  const names = located(view, keys);
+  view.stored.cold.expect(names);
+  for (const { namespace, key } of names) {
     if (objects.length >= neededCount && bytes >= bytesMax) break;
     if (isStepDue()) yield;
     const found = view.find(namespace, key);

@@ -141,8 +141,10 @@ export const checkSpec = spec('%TXCHECK', 'readonly', CHECK_REQUEST, (view, { te
   // A prepared flush may have been acknowledged, and it locks no single keys.
   view.participants.passExclusiveHolder();
   if (term !== 0 && term !== view.participants.term) return 0;
+  const keys = located(view, checks);
+  view.stored.cold.expect(keys);
   // An interactive transaction names no term.
-  const unchanged = everyOf(located(view, checks), (check) => isValid(view, check, term === 0));
+  const unchanged = everyOf(keys, (check) => isValid(view, check, term === 0));
   return takeSteps(view, asNumber(unchanged));
 });
 

@@ -159,7 +159,7 @@ function* resolve(view: EvaluationView, { id, timestamp, isDeferrable }: Resolve
 /** Makes the changes of a prepared participant, unless `timestamp` is 0, and deletes its record. */
 function* applyDecision(view: EvaluationView, { id, writes }: Intent, timestamp: Timestamp): InSteps<void> {
   const record = { namespace: TRANSACTION_NAMESPACE, key: preparedKey(view.participants, id) };
-  // They are cold if an earlier leader has prepared the participant.
+  // The keys may be cold, above all if an earlier leader has prepared the participant.
   view.stored.cold.expect(timestamp === 0 ? [record] : [record, ...writes]);
   if (timestamp !== 0) {
     view.clock.commitAt(timestamp);

@@ -36,6 +36,7 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUES
   const { id, takes } = request;
   view.participants.passExclusiveHolder();
   const keys = located(view, request.keys);
+  view.stored.cold.expect(keys);
   const untilMs = view.firstRunMs + request.waitMs;
   let nextMs = Number.POSITIVE_INFINITY;
   // The answer may leave before the change has committed: what is taken next commits after it.
@@ -51,9 +52,11 @@ export const awaitSpec = spec('%TXAWAIT', ['readonly', 'blocking'], AWAIT_REQUES
 });
 
 /** Answers with the position of the first key that exists, or -1. */
-export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, keys) => {
+export const findSpec = spec('%TXFIND', 'readonly', KEY_NAMES, (view, names) => {
   view.participants.passExclusiveHolder();
-  return located(view, keys).findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
+  const keys = located(view, names);
+  view.stored.cold.expect(keys);
+  return keys.findIndex(({ namespace, key }) => view.peek(namespace, key) !== undefined);
 });
 
 /** Partition time from which the key is ready, unless it is changed. */

@@ -2,7 +2,8 @@
  * Brings keys and fields that have expired into the leader's memory, where the expiry heap deletes them like any other
  * (expiries.ts). The index and the sweeper only name candidates: memory decides if it has the key, and else LevelDB.
  *
- * Loading changes nothing and reveals nothing, so it does not wait for transactions.
+ * Loading changes nothing and reveals nothing, so it does not wait for transactions. Nothing is loaded if `before`
+ * throws.
  */
 import type { Slot } from '../../../base/ids.ts';
 import { bareId } from '../../../base/subrecord-ids.ts';

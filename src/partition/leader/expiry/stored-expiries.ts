@@ -11,7 +11,7 @@
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
 import { type IndexEntry, type IndexQuery, PREFETCHES_MAX } from '../../../storage/data/indexes/types.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../../limits.ts';
-import { ColdRecords } from '../../records/cold-records.ts';
+import { BackgroundReads, STOPS_MAX } from '../../records/background-reads.ts';
 import { EXPIRY_INDEX } from '../../records/expiry-index.ts';
 import type { BeforeRead } from '../../records/record-reader.ts';
 import type { LeaderHost } from '../leader-host.ts';
@@ -35,10 +35,12 @@ export class StoredExpiries {
   /** Null: before all entries of that time. */
   #cursor: Uint8Array | null = null;
   /** The prefetch in flight, and how many the next page has had. */
-  #prefetching: Promise<unknown> | null = null;
+  #pagePrefetch: Promise<unknown> | null = null;
   #prefetchCount = 0;
   /** The prefetch in flight for entries that were offered. */
-  #fetchingRecords: Promise<unknown> | null = null;
+  #recordPrefetch: Promise<unknown> | null = null;
+  /** How often a cold record has stopped the lookup of an entry. */
+  readonly #stopCounts = new WeakMap<IndexEntry, number>();
 
   constructor(host: Pick<LeaderHost, 'data' | 'slots'>) {
     this.#host = host;
@@ -72,27 +74,30 @@ export class StoredExpiries {
 
   /** Reads on towards the entries that are due. Returns the prefetch that it must wait for, if any. */
   prefetchDue(nowMs: number): Promise<unknown> | null {
-    return this.allDue(nowMs) === null ? this.#prefetching : null;
+    return this.allDue(nowMs) === null ? this.#pagePrefetch : null;
   }
 
   /**
-   * Offers the entries that are due, in order, while `hasTime` holds. An entry stays queued unless it is taken. One that
-   * needs a cold record is offered again when that has been prefetched.
+   * Offers the entries that are due, in order, while `hasTime` holds. An entry stays queued unless it is taken. One
+   * that needs a cold record is offered again when that has been prefetched.
    */
-  take(nowMs: number, isTaken: (entry: IndexEntry, before: BeforeRead) => boolean, hasTime: () => boolean): void {
+  take(nowMs: number, isTaken: (entry: IndexEntry, before?: BeforeRead) => boolean, hasTime: () => boolean): void {
     this.#readUpTo(nowMs, false);
-    if (this.#fetchingRecords !== null) return;
-    const cold = new ColdRecords(this.#host.data.prefetcher);
+    if (this.#recordPrefetch !== null) return;
+    const reads = new BackgroundReads(this.#host.data.prefetcher);
     const kept: IndexEntry[] = [];
     let offered = 0;
     for (const entry of this.#queue) {
-      if (entry.position > nowMs || cold.count >= EXPIRED_PER_CYCLE_MAX || !hasTime()) break;
+      if (entry.position > nowMs || reads.coldCount >= EXPIRED_PER_CYCLE_MAX || !hasTime()) break;
       offered++;
-      if (cold.attempt((before) => isTaken(entry, before)) !== true) kept.push(entry);
+      const stopCount = this.#stopCounts.get(entry) ?? 0;
+      const result = stopCount < STOPS_MAX ? reads.attempt((before) => isTaken(entry, before)) : isTaken(entry);
+      if (result === null) this.#stopCounts.set(entry, stopCount + 1);
+      if (result !== true) kept.push(entry);
     }
     this.#queue = kept.concat(this.#queue.slice(offered));
-    this.#fetchingRecords = cold.fetch();
-    void this.#fetchingRecords?.then(() => (this.#fetchingRecords = null));
+    this.#recordPrefetch = reads.fetch();
+    void this.#recordPrefetch?.then(() => (this.#recordPrefetch = null));
   }
 
   #readUpTo(nowMs: number, mayBlock: boolean): void {
@@ -120,10 +125,10 @@ export class StoredExpiries {
   }
 
   #awaitsPrefetch(query: IndexQuery): boolean {
-    if (this.#prefetching === null && this.#prefetchCount++ < PREFETCHES_MAX) {
-      this.#prefetching = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
-      void this.#prefetching?.then(() => (this.#prefetching = null));
+    if (this.#pagePrefetch === null && this.#prefetchCount++ < PREFETCHES_MAX) {
+      this.#pagePrefetch = this.#host.data.indexes.prefetch(EXPIRY_INDEX, query);
+      void this.#pagePrefetch?.then(() => (this.#pagePrefetch = null));
     }
-    return this.#prefetching !== null;
+    return this.#pagePrefetch !== null;
   }
 }

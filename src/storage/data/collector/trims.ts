@@ -205,6 +205,10 @@ export class Trims {
     while (budget.left > 0) {
       const first = this.#marks[0];
       if (first === undefined || first.start > history.floor) return;
+      if (this.#store.hasSlowReads) {
+        const next = this.#marks.slice(0, MARKS_PER_BATCH);
+        await Promise.all(next.map(({ key }) => this.#store.prefetch(encodeHistoryStartKey(key))));
+      }
       const batch = this.#store.batch();
       let count = 0;
       for (const mark of this.#marks.splice(0, MARKS_PER_BATCH)) {
