@@ -9,6 +9,8 @@ const LINUX_LIMITS = '/proc/self/limits';
  */
 const OWN_DESCRIPTORS = 192;
 const STORE_SHARE = 0.2;
+/** A table that is not open slows one read down, but removing files that are not held stalls the whole store. */
+const STORE_USES = { openTables: 1 / 4, heldFiles: 3 / 4 };
 
 let knownLimit: number | undefined;
 
@@ -25,9 +27,8 @@ function readLimit(): number {
   return found === null ? Number.POSITIVE_INFINITY : Number(found[1]);
 }
 
-/** The limit for each of the store's two uses: LevelDB's open tables, and the held files (leveldb/held-files.ts). */
-export function storeFilesMax(): number {
-  return Math.floor((readDescriptorsMax() * STORE_SHARE) / 2);
+export function storeFilesMax(use: keyof typeof STORE_USES): number {
+  return Math.floor(readDescriptorsMax() * STORE_SHARE * STORE_USES[use]);
 }
 
 /** Maximum number of clients, so that the node itself never runs out of descriptors, which would end it. */

@@ -50,7 +50,7 @@ interface DatabaseOptions {
 }
 
 export function createDatabase(directory: string, options: DatabaseOptions): Database {
-  const unmappedTables = Math.min(Math.floor(options.cacheSize / OPEN_TABLE_BYTES), storeFilesMax());
+  const unmappedTables = Math.min(Math.floor(options.cacheSize / OPEN_TABLE_BYTES), storeFilesMax('openTables'));
   const database = new Level<Uint8Array, Uint8Array>(directory, {
     ...ENCODING,
     compression: true,

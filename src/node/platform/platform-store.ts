@@ -187,7 +187,7 @@ class LevelStore implements KeyValueStore {
   }
 
   #holdFiles(): HeldFiles {
-    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesMax()));
+    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesMax('heldFiles')));
   }
 
   /** A listing of the directory for each sync would take time in proportion to the size of the store. */
