@@ -63,6 +63,8 @@ class Bench {
   isStoreClosed = false;
   /** How often a snapshot that is being sent was read; each time there is another record. */
   readCount = 0;
+  recordCount = Infinity;
+  isIteratorClosed = false;
   /** The last entry of the group that a start finds in the data store and in the log. */
   readonly found = { inData: 0, inLog: 0 };
   readonly resets: LogCheckpoint[] = [];
@@ -167,9 +169,9 @@ class Bench {
       iterate: () => ({
         next: async () => {
           await new Promise<void>((resolve) => this.time.after(1, resolve));
-          return [record(`${this.readCount++}`)];
+          return this.readCount < this.recordCount ? [record(`${this.readCount++}`)] : [];
         },
-        close: () => Promise.resolve(),
+        close: async () => (this.isIteratorClosed = true),
       }),
       beginInstall: () => operation('begin').then(() => install),
       apply: (_: unknown, __: unknown, ___: unknown, done: () => void) => void operation('apply').then(done),
@@ -361,7 +363,7 @@ describe('installing a snapshot', () => {
 });
 
 describe('sending a snapshot', () => {
-  it('ends when the receiver refuses it, however much is left', async () => {
+  async function beginSending() {
     const bench = await new Bench().start();
     const reports: string[] = [];
     const replica = {
@@ -383,6 +385,18 @@ describe('sending a snapshot', () => {
     bench.replicas.set(GROUP, replica);
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
     await bench.time.pass(50);
+    return { bench, reports };
+  }
+
+  it('keeps no tables while the receiver installs it', async () => {
+    const { bench, reports } = await beginSending();
+    bench.recordCount = bench.readCount;
+    await bench.time.pass(50);
+    assert.deepEqual([bench.isIteratorClosed, reports], [true, []]);
+  });
+
+  it('ends when the receiver refuses it, however much is left', async () => {
+    const { bench, reports } = await beginSending();
     const [channel] = bench.opened;
     assert.ok(channel !== undefined && bench.readCount > 0 && reports.length === 0);
     channel.attach({

@@ -274,6 +274,9 @@ export class SnapshotSender {
         const end = await this.#sendRecords(stream, iterator, { replica, to: message.to, backlog });
         this.#transfers.delete(nameOf(replica.group, message.to));
         if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
+        // The installation may take minutes. The iterator would keep all tables that are replaced meanwhile, and
+        // LevelDB would then remove them at once, while it holds its mutex.
+        await iterator.close();
         return await stream.result();
       } finally {
         stream.stop();

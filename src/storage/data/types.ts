@@ -303,6 +303,7 @@ export interface IterateOptions {
 export interface RecordIterator {
   /** Up to `countMax` further records, stopping early beyond `bytesMax` bytes; empty at the end. */
   next(countMax: number, bytesMax: number): Promise<readonly RawRecord[]>;
+  /** May be called repeatedly. */
   close(): Promise<void>;
 }
 
