@@ -9,6 +9,7 @@ import { Level } from 'level';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { createDatabase } from '../../src/node/leveldb/database.ts';
+import { FileListing } from '../../src/node/leveldb/file-listing.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
 import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
 import { ReaderThreads } from '../../src/node/leveldb/reader-threads.ts';
@@ -190,12 +191,24 @@ describe('a store that exceeds its cache', () => {
     const isOpen = () => descriptorCount(path) > 0;
     const files = new HeldFiles(directory, 1);
     writeFileSync(path, 'table');
-    await files.look();
+    await files.update(['1.ldb', '999999.ldb']);
     rmSync(path);
     const wasOpen = isOpen();
-    await files.look();
+    await files.update([]);
     const states = [wasOpen, isOpen()];
     await files.close();
     assert.deepEqual(states, [true, false]);
+  });
+
+  it('finds a new write-ahead file while the files of an earlier listing are still being freed', async () => {
+    const listing = new FileListing(directory, () => new Promise(() => undefined));
+    try {
+      for (const name of ['999998.log', '999999.log']) {
+        writeFileSync(join(directory, name), '');
+        await waitFor({ what: name, timeoutMs: 10_000, everyMs: 20 }, () => listing.writeAheadNames.includes(name));
+      }
+    } finally {
+      await listing.close();
+    }
   });
 });

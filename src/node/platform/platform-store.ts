@@ -25,6 +25,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import { KahunaError, messageOf } from '../../base/errors.ts';
+import { loadHashes } from '../../base/hashes.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
 import type { SettingValues } from '../../config/settings.ts';
@@ -44,6 +45,7 @@ import { WHOLE_STORE } from '../../storage/space/compactor.ts';
 import { storeFilesMax } from '../descriptors.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
 import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
+import { FileListing } from '../leveldb/file-listing.ts';
 import { HeldFiles } from '../leveldb/held-files.ts';
 import { KeyFilter } from '../leveldb/key-filter.ts';
 import { LevelZero } from '../leveldb/level-zero.ts';
@@ -53,7 +55,6 @@ import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
 import { WriteBehind } from '../leveldb/write-behind.ts';
 import { WriteGate } from '../leveldb/write-gate.ts';
-import { loadHashes } from '../../base/hashes.ts';
 
 export interface PlatformStoreOptions {
   readonly directory: string;
@@ -144,8 +145,9 @@ class LevelStore implements KeyValueStore {
   readonly #writeBehind = new WriteBehind(() => this.#syncWriteAhead());
   readonly #options: SizedOptions;
   readonly #levelZero: LevelZero;
+  readonly #heldFiles: HeldFiles;
   #readers: ReaderThreads | null = null;
-  #heldFiles: HeldFiles | null = null;
+  #listing: FileListing | null = null;
   #filter: KeyFilter | null = null;
   #isClosing = false;
 
@@ -153,6 +155,7 @@ class LevelStore implements KeyValueStore {
     this.#options = options;
     this.#database = database;
     this.#levelZero = new LevelZero(database, options.writeBufferBytes);
+    this.#heldFiles = new HeldFiles(options.directory, storeFilesMax('heldFiles'));
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -182,18 +185,18 @@ class LevelStore implements KeyValueStore {
     if (script === undefined || (await this.approximateSize(WHOLE_STORE)) <= cacheBytes || this.#isClosing) return;
     const threadCountMax = Math.min(READERS_MAX, Math.ceil(cacheBytes / READER_BYTES));
     this.#readers ??= new ReaderThreads({ script, directory, log, threadCountMax });
-    void this.#holdFiles().look();
+    void this.#files().look();
     if (this.#filter?.needsRebuild !== false) this.#filter = new KeyFilter(this, cacheBytes * FILTER_SHARE);
   }
 
-  #holdFiles(): HeldFiles {
-    return (this.#heldFiles ??= new HeldFiles(this.#options.directory, storeFilesMax('heldFiles')));
+  /** A small store that is hardly written needs no listing. */
+  #files(): FileListing {
+    return (this.#listing ??= new FileListing(this.#options.directory, (names) => this.#heldFiles.update(names)));
   }
 
-  /** A listing of the directory for each sync would take time in proportion to the size of the store. */
   async #syncWriteAhead(): Promise<void> {
     const { disk, directory, process } = this.#options;
-    const files = this.#holdFiles();
+    const files = this.#files();
     if (files.writeAheadNames.length === 0) await files.look();
     try {
       for (const name of files.writeAheadNames) await disk.syncFile(`${directory}/${name}`);
@@ -243,7 +246,7 @@ class LevelStore implements KeyValueStore {
 
   async compactRange(range: StoreRange): Promise<void> {
     await this.#levelZero.compactRange(range.start, range.end);
-    await this.#heldFiles?.look();
+    await this.#listing?.look();
   }
 
   approximateSize(range: StoreRange): Promise<number> {
@@ -277,7 +280,8 @@ class LevelStore implements KeyValueStore {
     await this.#gate.drained();
     await this.#writeBehind.settled();
     await this.#readers?.close();
-    await this.#heldFiles?.close();
+    await this.#listing?.close();
+    await this.#heldFiles.close();
     await this.#database.close();
   }
 }
