@@ -8,6 +8,7 @@ import { LinkDouble } from './link-double.ts';
 /** Node 2 leads. Node 1 is the preferred one, and has the log up to `match`. */
 function setUp(match: number, zones = '', pinned = []) {
   let nowMs = 0;
+  let lags = [];
   const handedTo: number[] = [];
   const replica = {
     group: 1,
@@ -39,6 +40,7 @@ function setUp(match: number, zones = '', pinned = []) {
     colocation: { leaderFor: () => null },
     disks: { hasSpace: () => true },
     flow: { isBehind: () => false },
+    lags: () => lags,
     health: { isSick: () => false },
     platform: { clock: { monotonicMs: () => nowMs }, timers: { after: (_ms, end) => end() } },
     topology: {
@@ -51,9 +53,10 @@ function setUp(match: number, zones = '', pinned = []) {
   } as unknown as LeadershipsHost);
   messenger.linkUp(1);
   messenger.linkUp(3);
-  const checkAt = (ms: number, lags = []) => {
+  const checkAt = (ms: number, lagsThen = []) => {
     nowMs = ms;
-    leaderships.moveToPreferred({ all: lags });
+    lags = lagsThen;
+    leaderships.moveToPreferred();
     return handedTo;
   };
   return { leaderships, handedTo, checkAt };

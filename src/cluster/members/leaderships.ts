@@ -60,6 +60,7 @@ export interface LeadershipsHost {
   readonly disks: Pick<DiskReports, 'hasSpace' | 'own'>;
   readonly health: Pick<NodeHealth, 'state' | 'isSick' | 'sharesSickness'>;
   readonly flow: Pick<FlowControl, 'isBehind'>;
+  readonly lags: () => readonly ReplicaLag[];
   readonly colocation: Pick<Colocation, 'leaderFor'>;
   readonly discovery: Pick<Discovery, 'appointment'>;
   readonly log: Logger;
@@ -170,13 +171,13 @@ export class Leaderships {
   }
 
   /** Hands leadership to the preferred nodes that can take it; checks at most once in MOVE_GAP_MS. */
-  moveToPreferred(lags: { readonly all: readonly ReplicaLag[] }): void {
+  moveToPreferred(): void {
     const now = this.#nowMs();
     if (now - this.#lastMoveMs < MOVE_GAP_MS) return;
     this.#lastMoveMs = now;
     this.#recentLags = [
       ...this.#recentLags.filter(({ seenMs }) => now - seenMs < PREFERRED_AFTER_MS),
-      ...lags.all.map((lag) => ({ ...lag, seenMs: now })),
+      ...this.#host.lags().map((lag) => ({ ...lag, seenMs: now })),
     ];
     const { node, leaderZones, topology, replicas } = this.#host;
     this.#rankOf = zoneRanks(leaderZones(), topology.list.nodes);

@@ -66,6 +66,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     ...core,
     sharedSettings,
     members: { tell: (node) => members.tell(node) },
+    lags: () => replication.lags.all,
     takeContended: () => transactions.host.stats.takeContended(),
   });
   const { peers, disks, discovery } = status;

@@ -54,7 +54,7 @@ export class NodeLifecycle {
     components.lags.look();
     components.colocation.tick();
     components.leaderships.moveAwayIfUnfit();
-    components.leaderships.moveToPreferred(components.lags);
+    components.leaderships.moveToPreferred();
     components.clockCheck.compare();
     components.timeLag.update();
     components.holds.runDue();

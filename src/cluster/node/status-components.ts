@@ -23,6 +23,7 @@ export type StatusComponents = ReturnType<typeof createStatusComponents>;
 interface StatusInputs extends CoreComponents {
   readonly sharedSettings: SharedSettings;
   readonly members: LeadershipsHost['members'];
+  readonly lags: LeadershipsHost['lags'];
   readonly takeContended: TransactionStats['takeContended'];
 }
 
@@ -59,7 +60,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   });
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
   const leaderZones = (): string => (inputs.version.has('leaderZones') ? settings.values['leader-zones'] : '');
-  const preferences = { leaderZones, colocation, discovery, flow, members: inputs.members };
+  const preferences = { leaderZones, colocation, discovery, flow, members: inputs.members, lags: inputs.lags };
   const leaderships = new Leaderships({ ...host, replicas, disks, health, ...preferences });
   settings.onChange('leader-zones', () => leaderships.preferenceChanged());
   return {
