@@ -20,7 +20,7 @@ import type { Cluster } from '../../cluster/api.ts';
 import { errorOf, type Reply } from '../../resp/reply.ts';
 import type { TickMember, TickQueue } from '../session/tick-queue.ts';
 import { FlightLimit, LIMIT_MIN } from './flight-limit.ts';
-import { InFlightBytes, LARGE_BYTES } from './in-flight-bytes.ts';
+import { InFlightBytes, isLarge, LARGE_BYTES } from './in-flight-bytes.ts';
 import { WaitingClients } from './waiting-clients.ts';
 
 /** A request weighs 1, and 1 more for each of these bytes. Leaders queue longer writes apart from the others. */
@@ -141,7 +141,7 @@ export class Admission implements TickMember {
   }
 
   #lacksMemory(bytes: number): boolean {
-    if (bytes < LARGE_BYTES) return false;
+    if (!isLarge(bytes)) return false;
     return this.#waitingForMemory.count > 0 || !this.#memory.hasRoom(this.#nowMs());
   }
 
@@ -169,7 +169,7 @@ export class Admission implements TickMember {
     request.tally = this.#nextTally;
     request.tally.weight += weight;
     this.#totalWeight += weight;
-    if (request.bytes >= LARGE_BYTES) this.#memory.bytes += request.bytes;
+    if (isLarge(request.bytes)) this.#memory.started(request.bytes);
     this.#period.peakWeight = Math.max(this.#period.peakWeight, this.#recentWeight());
     if (this.#turn !== null) this.#turn.weight += weight - 1;
   }
@@ -181,10 +181,10 @@ export class Admission implements TickMember {
     if (this.waitingCount > 0 && !UNSERVED.test(errorOf(reply)?.text ?? '')) {
       const nowMs = this.#nowMs();
       this.#waiting.noteProgress(nowMs);
-      if (request.bytes >= LARGE_BYTES) this.#waitingForMemory.noteProgress(nowMs);
+      if (isLarge(request.bytes)) this.#waitingForMemory.noteProgress(nowMs);
     }
     this.limit.answered(weight, latencyMs, this.limit.weight < 3 * this.#recentWeight());
-    this.#uncount(request, request.bytes >= LARGE_BYTES && errorOf(reply)?.text.startsWith('TRYAGAIN') === true);
+    this.#uncount(request, isLarge(request.bytes) && errorOf(reply)?.text.startsWith('TRYAGAIN') === true);
     this.ended(request);
   }
 
@@ -199,7 +199,7 @@ export class Admission implements TickMember {
   /** These counts cannot wait for `ended`, because cancelled work may never end. */
   #uncount(request: Admitted, mustBackOff: boolean): void {
     this.#totalWeight -= weightOf(request);
-    if (request.bytes < LARGE_BYTES) return;
+    if (!isLarge(request.bytes)) return;
     this.#memory.ended(request.bytes, this.#nowMs(), mustBackOff);
     if (this.#waitingForMemory.count > 0) this.#host.tickQueue.mark(this);
   }
