@@ -1,6 +1,7 @@
 /** A partition under the global lock of a transaction on all keys, step by step, on one real leader. */
 import { strict as assert } from 'node:assert';
 import { decode, encode, type Infer, type Schema } from '../../src/base/schema.ts';
+import { PORTION_COUNT } from '../../src/partition/evaluate/stored/cold-reads.ts';
 import { FETCH_REQUEST, GLOBAL_LOCK_ANSWER, LIST_REQUEST } from '../../src/partition/records/global-lock-codec.ts';
 import {
   globalLockKey,
@@ -64,6 +65,17 @@ describe('the global lock', () => {
     assert.equal(await step(world, '%TXSTILL', encode(TRANSACTION_IDS, [B])), null, 'for another transaction');
     await world.release(A);
     assert.deepEqual([await others[0]?.(), await others[1]?.()], ['OK', 'v']);
+  });
+
+  it('reads all needed keys of a cold store, but only one portion ahead', async () => {
+    const world = await World.create();
+    await lockGlobally(world);
+    Object.defineProperty(world.leader.data.prefetcher, 'isActive', { value: true });
+    const keys = Array.from({ length: 2 * PORTION_COUNT }, (_, i) => `k${i}`);
+    for (const neededCount of [1, PORTION_COUNT + 1]) {
+      const { fetched } = await fetch(world, keys, { neededCount, bytes: 2 ** 20 });
+      assert.equal(fetched.objects.length, Math.max(neededCount, PORTION_COUNT));
+    }
   });
 
   it('does not pass to the next one before a transaction that has waited for longer', async () => {

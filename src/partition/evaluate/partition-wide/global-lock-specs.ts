@@ -92,9 +92,7 @@ function* fetch(view: EvaluationView, { keys, neededCount, bytes: bytesMax }: Fe
   const objects: FetchedObject[] = [];
   const isStepDue = everyFew();
   let bytes = 0;
-  const names = located(view, keys);
-  view.stored.cold.expect(names);
-  for (const { namespace, key } of names) {
+  for (const { namespace, key } of view.stored.cold.expectSome(located(view, keys), neededCount)) {
     if (objects.length >= neededCount && bytes >= bytesMax) break;
     if (isStepDue()) yield;
     const found = view.find(namespace, key);

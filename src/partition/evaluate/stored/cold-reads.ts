@@ -72,6 +72,13 @@ export class ColdReads {
       throw this.#until((job) => this.#prefetch(job, recordKeysOf(unknown)));
   }
 
+  /** As `expect`, for a step that may leave out all but the first `neededCount` names. Returns those worth reading. */
+  expectSome(names: readonly KeyName[], neededCount: number): readonly KeyName[] {
+    const chosen = this.#prefetcher.isActive ? names.slice(0, Math.max(neededCount, PORTION_COUNT)) : names;
+    this.expect(chosen);
+    return chosen;
+  }
+
   /** Throws Suspend if the request can wait for this prefetch. */
   waitFor(prefetch: () => Promise<unknown>): void {
     const request = this.#suspendable();
