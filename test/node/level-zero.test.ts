@@ -21,6 +21,17 @@ describe('the rate that level 0 allows', () => {
     assert.equal(megabytesAfter(100), Infinity);
   });
 
+  it('is never lower than with a full level 0, so that a snapshot goes on', () => {
+    const rateAfter = (fileCount, buffers) => {
+      const database = { getProperty: () => String(fileCount), compactRange: () => new Promise(() => undefined) };
+      const levelZero = new LevelZero(database, BUFFER_BYTES);
+      void levelZero.compactRange(Buffer.of(0), Buffer.of(1));
+      levelZero.written(buffers * BUFFER_BYTES);
+      return levelZero.writeRateMax;
+    };
+    assert.equal(rateAfter(0, 100), rateAfter(12, 0));
+  });
+
   it('counts a file once if the manual compaction has not taken it', () => {
     const database = { getProperty: () => '6', compactRange: () => new Promise(() => undefined) };
     const levelZero = new LevelZero(database, BUFFER_BYTES);

@@ -13,6 +13,7 @@ import type { Database } from './database.ts';
 
 /** LevelDB begins to compact at four files, so it is never idle while writes are slowed down. */
 const SLOWED_FROM_FILES = 6;
+const STOPPED_AT_FILES = 12;
 const FIRST_BYTES_PER_SECOND = 32 * 1024 * 1024;
 const SLOWDOWN_PER_FILE = 2.5;
 
@@ -49,8 +50,8 @@ export class LevelZero {
     try {
       await this.#database.compactRange(start, end);
     } finally {
-      this.#manualCount--;
-      this.#uncompactedCount = 0;
+      // Another one counts anew, so that a series of overlapping compactions cannot keep the rate at its lowest.
+      this.#uncompactedCount = --this.#manualCount > 0 ? this.#fileCount : 0;
     }
   }
 
@@ -67,5 +68,5 @@ export class LevelZero {
 /** In bytes a second. */
 function writeRateFor(fileCount: number): number {
   if (fileCount < SLOWED_FROM_FILES) return Number.POSITIVE_INFINITY;
-  return FIRST_BYTES_PER_SECOND / SLOWDOWN_PER_FILE ** (fileCount - SLOWED_FROM_FILES);
+  return FIRST_BYTES_PER_SECOND / SLOWDOWN_PER_FILE ** (Math.min(fileCount, STOPPED_AT_FILES) - SLOWED_FROM_FILES);
 }
