@@ -204,6 +204,7 @@ export class Applier {
     let last: Entry | undefined;
     let holds: HoldState | null = null;
     let long: LongChanges | null = null;
+    let all = (): readonly RecordChange[] => changes.all();
     let split: Split | null = null;
     /** The state before the split. */
     let beforeSplit = state;
@@ -222,6 +223,7 @@ export class Applier {
         };
         const pieces = piecesWithHash(entry.data, decoded.pieces(), { before: state.rollingHash, hashed });
         long = { index: entry.index, pieces, timestampMax: decoded.lastTimestamp };
+        all = () => [...decoded.pieces()].flat();
         state = afterEntry(state, NO_BYTES, decoded);
         ({ holds } = decoded);
       } else if (entry.data.length > 0) {
@@ -238,7 +240,7 @@ export class Applier {
     if (last === undefined) return;
     this.#queue.splice(0, count);
     this.#isApplying = true;
-    const { index, term, data } = last;
+    const { index, term } = last;
     this.#handedIndex = index;
     const applied = (): void => {
       this.#isApplying = false;
@@ -270,8 +272,6 @@ export class Applier {
       }
     };
     const prefetchAndApply = (): void => {
-      const all = (): readonly RecordChange[] =>
-        long === null ? changes.all() : [...decodeLongEntry(data).pieces()].flat();
       const prefetching = this.#data.prefetchReplaced({ all });
       if (prefetching === null) apply();
       else void prefetching.then(apply);
