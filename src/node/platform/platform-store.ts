@@ -246,7 +246,7 @@ class LevelStore implements KeyValueStore {
 
   async compactRange(range: StoreRange): Promise<void> {
     await this.#levelZero.compactRange(range.start, range.end);
-    await this.#listing?.look();
+    if (!this.#isClosing) await this.#listing?.look();
   }
 
   approximateSize(range: StoreRange): Promise<number> {
