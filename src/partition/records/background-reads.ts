@@ -6,8 +6,8 @@ import type { Prefetcher } from '../../storage/data/prefetcher.ts';
 import type { BeforeRead } from './record-reader.ts';
 
 /**
- * A lookup reads at most a field, its owner record, its key and the key's pages, one after the other. After that many
- * stops it must block, because a busy prefetcher may forget its first record before the last one has arrived.
+ * A lookup needs at most four reads in sequence: a field, its owner record, its key and the key's pages. After four
+ * stops it reads synchronously, because a busy prefetcher may forget its first record before the last one has arrived.
  */
 export const STOPS_MAX = 4;
 
@@ -22,7 +22,7 @@ export class BackgroundReads {
     this.#prefetcher = prefetcher;
   }
 
-  /** The number of records that stopped lookups need. */
+  /** The reads that stopped lookups have asked for. Several of them may concern the same record. */
   get coldCount(): number {
     return this.#keys.length;
   }

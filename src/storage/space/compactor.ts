@@ -51,7 +51,7 @@ const PACES = {
  * each compaction (bench: compat/bench/growth).
  */
 const POSTPONED_BYTES_MAX = 256 * MB;
-/** The store is busy while it deletes, or writes at this rate, at which LevelDB compacts every few minutes anyway. */
+/** The store is busy while it deletes or writes at least this fast. LevelDB then compacts every few minutes anyway. */
 const BUSY_BYTES_PER_MS = 400;
 /** Size of the range of one compaction, which a shutdown has to wait for. */
 const STEP_BYTES_MAX = 64 * MB;

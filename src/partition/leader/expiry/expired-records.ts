@@ -2,8 +2,7 @@
  * Brings keys and fields that have expired into the leader's memory, where the expiry heap deletes them like any other
  * (expiries.ts). The index and the sweeper only name candidates: memory decides if it has the key, and else LevelDB.
  *
- * Loading changes nothing and reveals nothing, so it does not wait for transactions. Nothing is loaded if `before`
- * throws.
+ * Loading changes nothing and reveals nothing, so it does not wait for transactions.
  */
 import type { Slot } from '../../../base/ids.ts';
 import { bareId } from '../../../base/subrecord-ids.ts';
@@ -49,7 +48,10 @@ export class ExpiredRecords {
     this.#parts = parts;
   }
 
-  /** Loads the record if it has expired. False if it must be tried again later. Call it between evaluations. */
+  /**
+   * Loads the record if it has expired. False if it must be tried again later. Call it between evaluations. Nothing is
+   * loaded if `before` throws.
+   */
   load(record: RecordName, nowMs: number, before?: BeforeRead): boolean {
     if (record.kind === 'element') return this.#loadField(record, nowMs, before);
     this.#loadKey(record, nowMs, before);
