@@ -34,6 +34,8 @@ export interface FollowerProgress {
   readonly hasMemory: boolean;
   /** At the last check, the member had all that was committed at the one before. */
   readonly isKeepingUp: boolean;
+  /** The appends that it has not acknowledged. */
+  readonly inflights: { readonly bytes: number };
 }
 
 /** A member gets this many entries while it becomes a voter or the leader. */

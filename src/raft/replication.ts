@@ -26,7 +26,7 @@ import { becomeFollower } from './roles.ts';
 import type { RaftState } from './state.ts';
 import { maybeHandOver, sendTimeoutNow, tickTransfer } from './transfer.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from './types.ts';
-import type { Entry, Message } from './types.ts';
+import type { Entry, Message, RaftConfig } from './types.ts';
 import { violated } from './violation.ts';
 
 /** A patient leader checks its quorum this many times less often. One that wakes is already halfway to the check. */
@@ -68,7 +68,15 @@ function pumpPeer(s: RaftState, peer: Progress, isAsked: boolean): void {
 }
 
 function mayTakeEntries(s: RaftState, peer: Progress): boolean {
-  return peer.isReady && peer.next <= s.log.lastIndex;
+  return peer.isReady && peer.next <= s.log.lastIndex && hasSharedRoom(s.config, peer);
+}
+
+/**
+ * A node has one log for all its groups. If each filled its own window when the node returns, single syncs there would
+ * take seconds (bench: compat/bench/growth). A group that waits has appends in flight, whose answers wake it.
+ */
+function hasSharedRoom(config: RaftConfig, { id, inflights }: Progress): boolean {
+  return inflights.bytes < config.appendBytesMax || (config.inflightBytesTo?.(id) ?? 0) < config.inflightBytesMax;
 }
 
 /**

@@ -174,6 +174,11 @@ export interface RaftConfig {
   /** Maximum size of the entries in flight to one follower. */
   readonly inflightBytesMax: number;
   /**
+   * The size of the entries that all groups of this node have in flight to another. These groups then share
+   * `inflightBytesMax`, except that each may always use `appendBytesMax`.
+   */
+  readonly inflightBytesTo?: ((node: NodeId) => number) | undefined;
+  /**
    * Uniform in 0 … 2^32 - 1; used for election jitter and to tell this start's forwarded reads from an earlier one's.
    */
   readonly randomU32: () => number;

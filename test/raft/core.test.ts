@@ -18,14 +18,14 @@ const CONFIG: RaftConfig = { ...DEFAULT_CONFIG, id: 1, randomU32: () => 0 };
 const CONF = { ...BLANK_CONF, voters: [1, 2, 3] };
 const SNAPSHOT = { index: 0, term: 0, confState: CONF };
 
-function follower(): RaftCore {
+function follower(config = CONFIG): RaftCore {
   const entries = [1, 1, 2].map((term, i) => ({
     term,
     index: i + 1,
     type: ENTRY_TYPES.normal,
     data: new Uint8Array(3),
   }));
-  return new RaftCore(CONFIG, { hardState: { term: 2, vote: 0, commit: 1 }, snapshot: SNAPSHOT, entries, applied: 0 });
+  return new RaftCore(config, { hardState: { term: 2, vote: 0, commit: 1 }, snapshot: SNAPSHOT, entries, applied: 0 });
 }
 
 function settle(core: RaftCore): Message[] {
@@ -41,8 +41,8 @@ function settle(core: RaftCore): Message[] {
   return sent;
 }
 
-function leader(): RaftCore {
-  const core = follower();
+function leader(config = CONFIG): RaftCore {
+  const core = follower(config);
   core.campaign();
   settle(core);
   core.step({ ...draftMessage(MESSAGE_TYPES.preVoteResponse, 2, 1, core.term + 1) });
@@ -52,6 +52,29 @@ function leader(): RaftCore {
   assert.equal(core.role, 'leader');
   return core;
 }
+
+describe('a leader whose node has filled the window of a follower', () => {
+  it('keeps one full append in flight, and more as soon as an answer finds room', () => {
+    let sharedBytes = 1_000;
+    const core = leader({
+      ...CONFIG,
+      appendBytesMax: 100,
+      inflightBytesMax: 1_000,
+      inflightBytesTo: () => sharedBytes,
+    });
+    const acknowledge = (index) => core.step({ ...draftMessage(MESSAGE_TYPES.appendResponse, 2, 1, core.term), index });
+    const sentCount = () => settle(core).filter(({ to, entries }) => to === 2 && entries.length > 0).length;
+    const start = core.lastIndex;
+    acknowledge(start);
+    for (let i = 0; i < 5; i++) core.propose(new Uint8Array(100));
+    assert.equal(sentCount(), 1);
+    acknowledge(start + 1);
+    assert.equal(sentCount(), 1);
+    sharedBytes = 0;
+    acknowledge(start + 2);
+    assert.equal(sentCount(), 3);
+  });
+});
 
 describe('the first time-out', () => {
   const ELECTION_TICKS = 10;

@@ -60,6 +60,7 @@ export interface OpenGroupOptions {
   readonly process: ProcessControl;
   readonly random: Random;
   readonly electionTicks: number;
+  readonly inflightBytesTo: RaftConfig['inflightBytesTo'];
   /** See RaftConfig.firstTimeout. */
   readonly firstTimeout?: FirstTimeout | undefined;
   /**
@@ -222,6 +223,7 @@ function makeCore(
     idleHeartbeatTicks: idleHeartbeatTicksOf(options.electionTicks),
     appendBytesMax: APPEND_BYTES_MAX,
     inflightBytesMax: INFLIGHT_BYTES_MAX,
+    inflightBytesTo: options.inflightBytesTo,
     holdsCommitNotices: true,
     marksDeferrableAppends: true,
     isJointLeftByDriver: true,
