@@ -2,27 +2,35 @@
 import assert from 'node:assert/strict';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { Backlog } from '../../src/cluster/snapshots/backlog.ts';
+import { BacklogWindow, UNACKNOWLEDGED_BYTES_MAX } from '../../src/cluster/snapshots/backlog-window.ts';
 import { Progress } from '../../src/raft/progress.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 const ignore = () => undefined;
+const LEARNER = { voters: [1], learners: [2] };
 
 /** The leader has kept its first entry for a follower, which has returned and acknowledges nothing. */
-async function startSending() {
-  const time = new VirtualTime();
+async function startSending(options = {}) {
+  const sending = keepEntry(options);
+  await sending.time.until(() => sending.sentMs > 0);
+  return sending;
+}
+
+function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(), bytes = 100, confState = LEARNER }) {
   const follower = new Progress(2, 1, { inflightBytesMax: 1_000 });
   follower.becomeSnapshot(1);
   const files = new Map();
   const sending = { time, follower, sentMs: -Infinity, isOver: false };
   const core = {
     term: 1,
-    confState: { voters: [1], learners: [2] },
+    confState,
     followers: () => [follower],
     termAt: (index) => index,
-    entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(100) }),
+    entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(bytes) }),
   };
-  const window = { isLong: true, keepBytes: 200, configuredBytes: 200, requestWindowMs: 1, keptInBacklog: new Map() };
+  const sizes = { keepBytes: 2 * bytes, configuredBytes: 2 * bytes };
+  const window = { isLong: true, ...sizes, requestWindowMs: 1, keptInBacklog: new Map() };
   const host = {
     platform: { clock: time, timers: time },
     log: { info: ignore },
@@ -38,9 +46,9 @@ async function startSending() {
     flow: { admitsBacklog: () => true },
     disks: { hasSpace: () => true },
     peers: { isUp: () => files.size > 0, lagOf: ignore },
+    sharedWindow,
   };
   void new Backlog(host, { to: 2, index: 0, term: null }).sendOnReturn().then(() => (sending.isOver = true));
-  await time.until(() => sending.sentMs > 0);
   return sending;
 }
 
@@ -58,5 +66,40 @@ describe('a backlog gives way to a snapshot', () => {
     assert.ok(!sending.isOver);
     await sending.time.pass(3_000);
     assert.ok(sending.isOver);
+  });
+});
+
+describe('a backlog whose follower has not acknowledged that of another group', () => {
+  async function startBoth(confState = LEARNER) {
+    const shared = { time: new VirtualTime(), sharedWindow: new BacklogWindow() };
+    const first = await startSending({ ...shared, bytes: UNACKNOWLEDGED_BYTES_MAX });
+    const second = keepEntry({ ...shared, confState });
+    await shared.time.pass(900);
+    return { time: shared.time, first, second };
+  }
+
+  for (const [until, change] of [
+    ['it does', (follower) => follower.acknowledged(1)],
+    ['the other replica is full', (follower) => (follower.isFull = true)],
+  ]) {
+    it(`waits until ${until}`, async () => {
+      const { time, first, second } = await startBoth();
+      assert.equal(second.sentMs, -Infinity);
+      change(first.follower);
+      await time.pass(100);
+      assert.ok(second.sentMs > 0);
+    });
+  }
+
+  it('gets its turn before the other one sends again', async () => {
+    const { time, first, second } = await startBoth();
+    const { sentMs } = first;
+    await time.until(() => second.sentMs > 0 || first.sentMs > sentMs);
+    assert.ok(second.sentMs > 0);
+  });
+
+  it('does not wait if its group lacks a majority', async () => {
+    const { second } = await startBoth({ voters: [1, 2], learners: [] });
+    assert.ok(second.sentMs > 0);
   });
 });

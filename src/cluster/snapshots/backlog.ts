@@ -37,7 +37,8 @@ import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
 import { TokenBucket } from '../token-bucket.ts';
-import { followerOf, isPresent, type Peers } from './peers.ts';
+import { type BacklogWindow, UNACKNOWLEDGED_BYTES_MAX } from './backlog-window.ts';
+import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
@@ -48,7 +49,6 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-const UNACKNOWLEDGED_FILES_MAX = 4;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
 const GRACE_MS = 10_000;
@@ -64,6 +64,7 @@ export interface BacklogHost {
   readonly flow: Pick<FlowControl, 'admitsBacklog'>;
   readonly disks: Pick<DiskReports, 'hasSpace'>;
   readonly peers: Peers;
+  readonly sharedWindow: BacklogWindow;
 }
 
 export interface BacklogStart {
@@ -94,6 +95,8 @@ export class Backlog {
   readonly #files: KeptFile[] = [];
   /** The follower has the entries up to here, or gets them from the snapshot and the files. */
   #keptIndex: LogIndex;
+  /** The files up to here are sent, or about to be sent. */
+  #sentIndex: LogIndex = 0;
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
@@ -222,6 +225,8 @@ export class Backlog {
     } catch (error) {
       this.#giveUp(error);
     }
+    this.#sentIndex = 0;
+    this.#host.sharedWindow.leave(this);
   }
 
   async #send(): Promise<void> {
@@ -234,7 +239,6 @@ export class Backlog {
     );
     if (this.#files.length > 0) log.info(`sends ${this.#name()}`, { group: replica.group, to: this.#to });
     let match = 0;
-    let sentIndex = 0;
     // Only the time in which the follower could have answered counts, since its last progress and since the last send.
     let stalledMs = 0;
     let unansweredMs = 0;
@@ -244,28 +248,43 @@ export class Backlog {
       if (!this.#followsSnapshot && this.#needsSnapshot(follower)) return;
       if (follower.match > match) stalledMs = 0;
       if (stalledMs > GRACE_MS) return;
-      if (Math.min(stalledMs, unansweredMs) > AGAIN_MS) sentIndex = 0;
+      if (Math.min(stalledMs, unansweredMs) > AGAIN_MS) this.#sentIndex = 0;
       ({ match } = follower);
-      sentIndex = Math.max(sentIndex, match);
       const [first] = this.#files;
       if (first === undefined && this.#writing === null && this.#dueEntries().length === 0) return;
-      const next = this.#files.slice(0, UNACKNOWLEDGED_FILES_MAX).find(({ last }) => last > sentIndex);
+      const next = this.#files.find(({ last }) => last > this.#sentIndex);
+      const isDue = next !== undefined && follower.state === 'snapshot' && !follower.isFull;
+      if (!isDue) this.#host.sharedWindow.stopWaiting(this);
       if (first !== undefined && first.last <= match) {
         this.#files.shift();
         await stage.removeFile(first.name);
-      } else if (next !== undefined && follower.state === 'snapshot' && !follower.isFull) {
+      } else if (isDue && this.#tryTakeRoom()) {
+        this.#sentIndex = next.last;
         await sleep(platform, tokens.spend(next.bytes));
         await this.#untilAdmitted(next.bytes);
         this.#sendAfter(match, decodeMessage(await stage.readFile(next.name)));
-        sentIndex = next.last;
         unansweredMs = 0;
       } else {
         await sleep(platform, SEND_LOOK_MS);
-        if (this.#isHeldUp(follower)) continue;
+        const waitsForOthers = isDue && this.unacknowledgedBytes === 0;
+        if (waitsForOthers || this.#isHeldUp(follower)) continue;
         stalledMs += SEND_LOOK_MS;
         unansweredMs += SEND_LOOK_MS;
       }
     }
+  }
+
+  #tryTakeRoom(): boolean {
+    const { replica, peers, sharedWindow } = this.#host;
+    if (!isNeededForMajority(replica, this.#to, peers)) return sharedWindow.tryTake(this);
+    sharedWindow.stopWaiting(this);
+    return this.unacknowledgedBytes < UNACKNOWLEDGED_BYTES_MAX;
+  }
+
+  /** It is 0 for a replica that is full, which may stay so for long and must not hold up the others. */
+  get unacknowledgedBytes(): number {
+    if (this.#follower()?.isFull !== false) return 0;
+    return this.#files.reduce((sum, { last, bytes }) => (last <= this.#sentIndex ? sum + bytes : sum), 0);
   }
 
   #isHeldUp({ isFull, isRecentlyActive }: FollowerProgress): boolean {

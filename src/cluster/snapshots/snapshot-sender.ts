@@ -37,6 +37,7 @@ import { KeepAlive } from '../members/keep-alive.ts';
 import { type MessageSpec, sendOver } from '../message-table.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import { Backlog, type BacklogHost, type BacklogStart } from './backlog.ts';
+import { BacklogWindow } from './backlog-window.ts';
 import { followerOf, isNeededForMajority, isPresent } from './peers.ts';
 import {
   bytesOf,
@@ -90,6 +91,7 @@ export class SnapshotSender {
   readonly #backlogs = new Map<string, Backlog>();
   /** Keyed like `#sending`. Records are sent in the order of their slots. */
   readonly #slotsLeft = new Map<string, number>();
+  readonly #windows = new Map<NodeId, BacklogWindow>();
   readonly #channels = new Set<Channel>();
   readonly #tokens: TokenBucket;
   /** Keyed like `#sending`: the members for whose present absence a backlog was begun. */
@@ -219,13 +221,20 @@ export class SnapshotSender {
     });
   }
 
+  #windowOf(node: NodeId): BacklogWindow {
+    const window = this.#windows.get(node) ?? new BacklogWindow();
+    this.#windows.set(node, window);
+    return window;
+  }
+
   async #withBacklog<T>(replica: Replica, start: BacklogStart, use: (backlog: Backlog) => Promise<T>): Promise<T> {
     const { platform, log, transport, dataDirectory, engine, flow, disks, peers } = this.#options;
     const name = nameOf(replica.group, start.to);
-    const { files, replicas } = engine.storageOf(replica);
+    const { files, replicas, isDurable } = engine.storageOf(replica);
     const stage = new SnapshotStage(files, dataDirectory, replica.group);
     const isRemoved = (): boolean => replicas.get(replica.group) !== replica;
-    const host = { platform, log, transport: transport(), stage, replica, isRemoved, flow, disks, peers };
+    const sharedWindow = isDurable ? this.#windowOf(start.to) : new BacklogWindow();
+    const host = { platform, log, transport: transport(), stage, replica, isRemoved, flow, disks, peers, sharedWindow };
     const backlog = new Backlog(host, start);
     this.#backlogs.set(name, backlog);
     try {
