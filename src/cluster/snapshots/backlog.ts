@@ -37,7 +37,7 @@ import type { FlowControl } from '../members/health/flow-control.ts';
 import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
 import { TokenBucket } from '../token-bucket.ts';
-import { type BacklogWindow, UNACKNOWLEDGED_BYTES_MAX } from './backlog-window.ts';
+import type { BacklogWindow } from './backlog-window.ts';
 import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
@@ -49,6 +49,8 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
+/** Lost files are sent again only after a pause, which a steady supply of new files would prevent without this bound. */
+const UNACKNOWLEDGED_FILES_MAX = 4;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
 const GRACE_MS = 10_000;
@@ -252,7 +254,7 @@ export class Backlog {
       ({ match } = follower);
       const [first] = this.#files;
       if (first === undefined && this.#writing === null && this.#dueEntries().length === 0) return;
-      const next = this.#files.find(({ last }) => last > this.#sentIndex);
+      const next = this.#files.slice(0, UNACKNOWLEDGED_FILES_MAX).find(({ last }) => last > this.#sentIndex);
       const isDue = next !== undefined && follower.state === 'snapshot' && !follower.isFull;
       if (!isDue) this.#host.sharedWindow.stopWaiting(this);
       if (first !== undefined && first.last <= match) {
@@ -278,7 +280,7 @@ export class Backlog {
     const { replica, peers, sharedWindow } = this.#host;
     if (!isNeededForMajority(replica, this.#to, peers)) return sharedWindow.tryTake(this);
     sharedWindow.stopWaiting(this);
-    return this.unacknowledgedBytes < UNACKNOWLEDGED_BYTES_MAX;
+    return true;
   }
 
   /** It is 0 for a replica that is full, which may stay so for long and must not hold up the others. */
