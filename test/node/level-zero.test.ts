@@ -32,6 +32,19 @@ describe('the rate that level 0 allows', () => {
     assert.equal(rateAfter(0, 100), rateAfter(12, 0));
   });
 
+  it('counts anew when one of two overlapping manual compactions ends', async () => {
+    const ends: (() => void)[] = [];
+    const database = { getProperty: () => '4', compactRange: () => new Promise<void>((resolve) => ends.push(resolve)) };
+    const levelZero = new LevelZero(database, BUFFER_BYTES);
+    const [first] = [0, 1].map((start) => levelZero.compactRange(Buffer.of(start), Buffer.of(start + 1)));
+    levelZero.written(100 * BUFFER_BYTES);
+    ends[0]();
+    await first;
+    assert.equal(levelZero.writeRateMax, Infinity);
+    levelZero.written(2 * BUFFER_BYTES);
+    assert.equal(levelZero.writeRateMax / 2 ** 20, 32);
+  });
+
   it('counts a file once if the manual compaction has not taken it', () => {
     const database = { getProperty: () => '6', compactRange: () => new Promise(() => undefined) };
     const levelZero = new LevelZero(database, BUFFER_BYTES);
