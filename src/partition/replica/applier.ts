@@ -48,6 +48,11 @@ export interface ApplierEvents {
   confStateAfter(entry: Entry): ConfState;
 }
 
+interface LongEntry extends LongChanges {
+  /** Decodes the changes again, so it does not consume `pieces`. */
+  all(): readonly RecordChange[];
+}
+
 /** An index at which a batch must end; `reached` learns whether one did. */
 interface Stop {
   readonly index: LogIndex;
@@ -203,8 +208,7 @@ export class Applier {
     let count = 0;
     let last: Entry | undefined;
     let holds: HoldState | null = null;
-    let long: LongChanges | null = null;
-    let all = (): readonly RecordChange[] => changes.all();
+    let long: LongEntry | null = null;
     let split: Split | null = null;
     /** The state before the split. */
     let beforeSplit = state;
@@ -222,8 +226,8 @@ export class Applier {
           state = { ...state, rollingHash };
         };
         const pieces = piecesWithHash(entry.data, decoded.pieces(), { before: state.rollingHash, hashed });
-        long = { index: entry.index, pieces, timestampMax: decoded.lastTimestamp };
-        all = () => [...decoded.pieces()].flat();
+        const all = (): readonly RecordChange[] => [...decoded.pieces()].flat();
+        long = { index: entry.index, pieces, timestampMax: decoded.lastTimestamp, all };
         state = afterEntry(state, NO_BYTES, decoded);
         ({ holds } = decoded);
       } else if (entry.data.length > 0) {
@@ -272,7 +276,7 @@ export class Applier {
       }
     };
     const prefetchAndApply = (): void => {
-      const prefetching = this.#data.prefetchReplaced({ all });
+      const prefetching = this.#data.prefetchReplaced(long ?? changes);
       if (prefetching === null) apply();
       else void prefetching.then(apply);
     };
