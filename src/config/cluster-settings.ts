@@ -1,4 +1,5 @@
 /** The settings of membership, partitions, balancing and Raft. */
+import { INT32_MAX } from '../base/int32.ts';
 import { duration, hostPortList, integer, memberList, memory, NODE_NAME, oneOf, portOr, text, yesNo } from './kinds.ts';
 import { firstEnabled, looserLimit, own, ownLive, ownShared, redis, redisLive, redisShared } from './specs.ts';
 import { DAY, GB, MB, MINUTE, SECOND } from './units.ts';
@@ -155,7 +156,7 @@ export const CLUSTER_SETTINGS = {
       'nodes. `KAHUNA.CLUSTER REPLICATION` changes the number later.',
   }),
   'min-replicas-to-write': redisShared('cluster', {
-    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    kind: integer({ min: 0, max: INT32_MAX }),
     default: 0,
     aliases: ['min-slaves-to-write'],
     reconcile: Math.min,
@@ -164,7 +165,7 @@ export const CLUSTER_SETTINGS = {
       'connected and taking writes. With 0, a majority is enough.',
   }),
   'min-replicas-max-lag': redisShared('cluster', {
-    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    kind: integer({ min: 0, max: INT32_MAX }),
     default: 10,
     aliases: ['min-slaves-max-lag'],
     reconcile: looserLimit,

@@ -1,4 +1,5 @@
 /** The bound on the data set, and what happens at it (cluster/eviction/data-bound.ts). */
+import { INT32_MAX } from '../base/int32.ts';
 import { integer, memory, oneOf, patternList } from './kinds.ts';
 import { looserLimit, ownShared, redisShared } from './specs.ts';
 
@@ -46,7 +47,7 @@ export const EVICTION_SETTINGS = {
       '[lock libraries](../guides/lock-libraries.md).',
   }),
   'maxmemory-samples': redisShared('memory', {
-    kind: integer({ min: 1, max: 2 ** 31 - 1 }),
+    kind: integer({ min: 1, max: INT32_MAX }),
     default: 5,
     doc: 'A higher value makes eviction more exact, and costs more CPU time. Values above 64 count as 64.',
   }),

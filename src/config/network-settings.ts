@@ -1,8 +1,9 @@
 /** The settings of client connections: where the node listens, who may connect, and the limits of a client. */
+import { INT32_MAX } from '../base/int32.ts';
 import { addressList, integer, memory, oneOf, outputLimits, text, yesNo } from './kinds.ts';
 import { eventClasses } from './redis-kinds.ts';
 import { ownShared, redis, redisLive, redisShared } from './specs.ts';
-import { GB, INT32_MAX, LONG_MAX, MB } from './units.ts';
+import { GB, LONG_MAX, MB } from './units.ts';
 import { type UserLimit, userLimits } from './user-limits.ts';
 
 export const NETWORK_SETTINGS = {

@@ -1,4 +1,5 @@
 /** The settings of TLS. As in Redis, files and lists are checked only when something uses TLS (node/tls/credentials.ts). */
+import { INT32_MAX } from '../base/int32.ts';
 import { duration, integer, oneOf, text, yesNo } from './kinds.ts';
 import { own, ownLive, redisLive } from './specs.ts';
 
@@ -104,7 +105,7 @@ export const TLS_SETTINGS = {
       'settings change.',
   }),
   'tls-session-cache-timeout': redisLive('tls', {
-    kind: integer({ min: 0, max: 2 ** 31 - 1 }, 's'),
+    kind: integer({ min: 0, max: INT32_MAX }, 's'),
     default: 300,
     doc: 'Lifetime of a session ticket.',
   }),

@@ -6,6 +6,5 @@ export const SECOND = 1000;
 export const MINUTE = 60 * SECOND;
 export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
-export const INT32_MAX = 2 ** 31 - 1;
 /** Redis accepts up to 2^63; the difference has no practical effect. */
 export const LONG_MAX = Number.MAX_SAFE_INTEGER;

@@ -1,4 +1,5 @@
 /** The value of the setting `user-limits`. */
+import { INT32_MAX } from '../base/int32.ts';
 import { integer, InvalidValue, memory, text, type ValueKind } from './kinds.ts';
 
 /** For all connections of a user to one node together; 0 = no limit. */
@@ -14,7 +15,7 @@ export const OTHER_USERS = '*';
 /** Below this, a few idle connections would exceed the limit. */
 const BYTES_MIN = 128 * 1024;
 const line = text({ max: 65_536 });
-const count = integer({ min: 0, max: 2 ** 31 - 1 });
+const count = integer({ min: 0, max: INT32_MAX });
 const size = memory({ min: 0, max: Number.MAX_SAFE_INTEGER });
 
 export const userLimits: ValueKind<ReadonlyMap<string, UserLimit>> = {

@@ -1,7 +1,8 @@
 /** The settings of values: the encodings that OBJECT reports, the nodes of streams, and access counters. */
+import { INT32_MAX, INT32_MIN } from '../base/int32.ts';
 import { integer, memory } from './kinds.ts';
 import { redisShared } from './specs.ts';
-import { INT32_MAX, LONG_MAX } from './units.ts';
+import { LONG_MAX } from './units.ts';
 
 export const VALUE_SETTINGS = {
   'hash-max-listpack-entries': redisShared('values', {
@@ -17,7 +18,7 @@ export const VALUE_SETTINGS = {
     doc: 'Maximum length of the fields and values of a hash that is reported as `listpack`.',
   }),
   'list-max-listpack-size': redisShared('values', {
-    kind: integer({ min: -INT32_MAX - 1, max: INT32_MAX }),
+    kind: integer({ min: INT32_MIN, max: INT32_MAX }),
     default: -2,
     aliases: ['list-max-ziplist-size'],
     doc:
@@ -80,14 +81,14 @@ export const VALUE_SETTINGS = {
     doc: 'Number of idempotent ids that a new stream remembers for each producer. `XCFGSET` changes it for one stream.',
   }),
   'lfu-log-factor': redisShared('values', {
-    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    kind: integer({ min: 0, max: INT32_MAX }),
     default: 10,
     doc:
       'How slowly the counter of `OBJECT FREQ` grows. With 10, it reaches 10 after about 100 accesses, and its ' +
       'maximum of 255 after about 310,000.',
   }),
   'lfu-decay-time': redisShared('values', {
-    kind: integer({ min: 0, max: 2 ** 31 - 1 }),
+    kind: integer({ min: 0, max: INT32_MAX }),
     default: 1,
     doc: 'The counter of `OBJECT FREQ` falls by one in each period of this many minutes. With 0, it never falls.',
   }),

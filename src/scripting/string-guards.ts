@@ -8,6 +8,7 @@
  * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Arguments of `sub` and integers in `format` are
  * corrected.
  */
+import { INT32_MAX } from '../base/int32.ts';
 import type { Budget } from './budget.ts';
 import { NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
 import { type Lua, TYPE, upvalue } from './lua.ts';
@@ -17,7 +18,6 @@ import type { GuardMaker } from './sandbox.ts';
 import { widenIntegers } from './string-format.ts';
 import type { CFunction, LuaState } from './wasm.ts';
 
-const INT32_MAX = 2 ** 31 - 1;
 /** Bytes copied for one unit of work. */
 const BYTES_PER_UNIT = 16;
 /** A single result may use the memory limit divided by this, because building it takes the same amount again. */

@@ -1,4 +1,5 @@
 /** Reading the arguments of session commands. Texts are latin1: one character per byte. */
+import { INT32_MAX, INT32_MIN } from '../base/int32.ts';
 import {
   DB_OUT_OF_RANGE,
   fail,
@@ -16,8 +17,6 @@ import { EPHEMERAL_DATABASE } from '../values/value.ts';
 export const DATABASES = 16;
 
 const INT64_MAX = 9_223_372_036_854_775_807n;
-const INT_MIN = -2_147_483_648;
-const INT_MAX = 2_147_483_647;
 
 export function textAt(argv: readonly Buffer[], index: number): string {
   const argument = argv[index];
@@ -57,7 +56,7 @@ export function selectedDatabase(argv: readonly Buffer[]): number | undefined {
 export function mustDatabase(argv: readonly Buffer[]): number {
   // Redis reads an integer of 32 bits first (getIntFromObjectOrReply).
   const number = mustIntegerAt(argv, 1);
-  if (number < INT_MIN || number > INT_MAX) fail(rangeError(INT_MIN, INT_MAX));
+  if (number < INT32_MIN || number > INT32_MAX) fail(rangeError(INT32_MIN, INT32_MAX));
   return selectedDatabase(argv) ?? fail(DB_OUT_OF_RANGE);
 }
 

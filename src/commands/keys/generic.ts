@@ -1,4 +1,5 @@
 /** Keys of any type: deleting, renaming, copying, looking at them (db.c, object.c, Redis 7.2). */
+import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
 import { CROSS_CLASS, DB_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX_ERROR, fail, rangeError } from '../../resp/errors.ts';
 import { OK, type Reply, Status } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
@@ -18,9 +19,6 @@ import type { KeyObject, View } from '../framework/view.ts';
 import { deleteKey } from '../framework/lookup.ts';
 import { encodingOf } from './encodings.ts';
 import { INVALID_FIRST_DB, INVALID_SECOND_DB, SAME_OBJECT } from './errors.ts';
-
-const INT32_MIN = -2_147_483_648;
-const INT32_MAX = 2_147_483_647;
 
 /** Defines a command that calls `counts` for each key, and replies how often it returned true. */
 function defineKeyCount(

@@ -1,4 +1,5 @@
 /** Library `bit`: Lua BitOp 1.0.2 with Redis's patches (deps/lua/src/lua_bit.c): signed 32-bit results, modulo 2^32. */
+import { INT32_MIN } from '../../base/int32.ts';
 import type { Lua } from '../lua.ts';
 import { TYPE } from '../lua.ts';
 import type { LibraryEntries } from '../sandbox.ts';
@@ -7,7 +8,6 @@ import type { LuaState } from '../wasm.ts';
 /** 2^52 + 2^51: after adding it, the low bits of the double contain the number, rounded to even. */
 const ROUNDING = 6_755_399_441_055_744;
 const HEX_DIGITS = 8;
-const INT32_MIN = -(2 ** 31);
 
 const DOUBLE = new Float64Array(1);
 const WORDS = new Int32Array(DOUBLE.buffer);

@@ -3,6 +3,7 @@
  * empty table is an object; keys 1 to n form an array, with null for gaps; a very sparse array is an error unless the
  * settings convert it; numbers have 14 digits; bytes above 0x7f are copied unchanged.
  */
+import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
 import { formatG } from '../numbers.ts';
@@ -11,8 +12,6 @@ import { type CjsonSettings, INVALID_NUMBERS } from './cjson-settings.ts';
 
 /** Maximum nesting for this recursive code, independent of the settings. */
 const DEPTH_MAX = 1_500;
-const INT_MAX = 2 ** 31 - 1;
-const INT_MIN = -(2 ** 31);
 
 /** The text may use the memory limit divided by this, because it is in memory twice when it is passed to Lua. */
 const OUTPUT_SHARE = 3;
@@ -116,7 +115,7 @@ class Encoder {
       const key = address === 0 ? at + 1 : lua.numberAt(address);
       if (!(key >= 1 && Math.floor(key) === key)) return -1;
       // C stores the greatest key in an int; a larger one becomes the smallest int.
-      if (key > greatest) greatest = key > INT_MAX ? INT_MIN : key;
+      if (key > greatest) greatest = key > INT32_MAX ? INT32_MIN : key;
       count++;
     }
     const { sparseRatio, sparseSafe } = this.#settings;

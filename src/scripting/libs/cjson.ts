@@ -5,6 +5,7 @@
  * others come from cjson.new. In Redis the settings last until the server ends. Here each run starts with the defaults
  * and without other modules, so that no script can affect the next one.
  */
+import { INT32_MAX } from '../../base/int32.ts';
 import type { Budget } from '../budget.ts';
 import { CJSON_MODULES_MAX } from '../limits.ts';
 import { type Lua, TYPE, upvalue } from '../lua.ts';
@@ -16,7 +17,6 @@ import { decodeJson } from './cjson-decode.ts';
 import { encodeJson } from './cjson-encode.ts';
 import { CjsonSettings, PRECISION_MAX } from './cjson-settings.ts';
 
-const INT_MAX = 2 ** 31 - 1;
 const CONSTANTS = { _NAME: 'cjson', _VERSION: '2.1.0', null: null };
 
 type Option = (L: LuaState, settings: CjsonSettings) => number;
@@ -76,8 +76,8 @@ export class CjsonLibrary {
         return decodeJson(this.#lua, this.#budget, L, this.#settings(L));
       },
       encode_sparse_array: bound((L, settings) => this.#sparseOption(L, settings), 3),
-      encode_max_depth: integer('encodeDepthMax', INT_MAX),
-      decode_max_depth: integer('decodeDepthMax', INT_MAX),
+      encode_max_depth: integer('encodeDepthMax', INT32_MAX),
+      decode_max_depth: integer('decodeDepthMax', INT32_MAX),
       encode_number_precision: integer('numberPrecision', PRECISION_MAX),
       encode_keep_buffer: flag('keepsBuffer'),
       encode_invalid_numbers: bound((L, settings) => {
@@ -111,7 +111,7 @@ export class CjsonLibrary {
   }
 
   #sparseOption(L: LuaState, settings: CjsonSettings): number {
-    const range = { least: 0, greatest: INT_MAX };
+    const range = { least: 0, greatest: INT32_MAX };
     settings.convertsSparse = this.#choiceOption(L, Number(settings.convertsSparse), ['off', 'on']) === 1;
     settings.sparseRatio = this.#integerOption(L, 2, settings.sparseRatio, range);
     settings.sparseSafe = this.#integerOption(L, 3, settings.sparseSafe, range);

@@ -4,6 +4,7 @@
  * nil, so cycles end. Unpacking allows UNPACK_DEPTH_MAX levels (Redis about 4,000, limited by Lua's stack).
  */
 import { ByteWriter } from '../../base/bytes.ts';
+import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
 import { toInteger64 } from '../numbers.ts';
@@ -13,7 +14,6 @@ import type { LuaState } from '../wasm.ts';
 const NESTING_MAX = 16;
 /** Maximum nesting for this recursive code. */
 const UNPACK_DEPTH_MAX = 1_000;
-const INT32_MAX = 2 ** 31 - 1;
 const TWO_32 = 2 ** 32;
 const TWO_63 = 2 ** 63;
 const KEEP_BYTES_MAX = 64 * 1024;
@@ -127,7 +127,7 @@ class Packer {
     } else if (value >= -32) out.u8(value & 0xff);
     else if (value >= -128) this.#coded(0xd0, value, 1);
     else if (value >= -32_768) this.#coded(0xd1, value, 2);
-    else if (value >= -(2 ** 31)) this.#coded(0xd2, value, 4);
+    else if (value >= INT32_MIN) this.#coded(0xd2, value, 4);
     else this.#coded(0xd3, value, 8);
   }
 

@@ -2,6 +2,7 @@
  * Library `struct` 0.2 with Redis's patches (deps/lua/src/lua_struct.c): packs numbers and strings by a format. Sizes
  * are those of 64-bit Redis: short 2, int 4, long and size_t 8; little-endian unless the format says otherwise.
  */
+import { INT32_MAX } from '../../base/int32.ts';
 import { cString } from '../../resp/errors.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
@@ -11,7 +12,6 @@ import type { LuaState } from '../wasm.ts';
 
 const INTEGER_BYTES_MAX = 32;
 const ALIGNMENT_DEFAULT = 8;
-const INT_MAX = 2 ** 31 - 1;
 const TWO_64 = 2 ** 64;
 const INTEGERS = 'bBhHlLTiI';
 const SIZES: Readonly<Record<string, number>> = { b: 1, B: 1, h: 2, H: 2, l: 8, L: 8, T: 8, f: 4, d: 8, x: 1 };
@@ -73,7 +73,7 @@ class Format {
     let value = 0;
     while (digit >= 0 && digit <= 9) {
       value = value * 10 + digit;
-      if (value > INT_MAX) this.#lua.raiseAt(this.#L, 'integral size overflow');
+      if (value > INT32_MAX) this.#lua.raiseAt(this.#L, 'integral size overflow');
       this.#at++;
       digit = this.#text.charCodeAt(this.#at) - 0x30;
     }
