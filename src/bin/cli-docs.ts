@@ -1,5 +1,5 @@
 /** Uses COMMAND DOCS for help and completion: usage and summary of a command, and the words for TAB. */
-import { MapReply, type Reply, SetReply } from '../resp/reply.ts';
+import { itemsOf, MapReply, type Reply } from '../resp/reply.ts';
 import { formatRaw } from './cli-format.ts';
 
 type Fields = ReadonlyMap<string, Reply>;
@@ -109,11 +109,6 @@ export function fieldsOf(reply: Reply): Fields {
   const fields = new Map<string, Reply>();
   for (let i = 0; i + 1 < flat.length; i += 2) fields.set(rawText(flat[i] ?? null), flat[i + 1] ?? null);
   return fields;
-}
-
-export function itemsOf(reply: Reply | undefined): readonly Reply[] {
-  const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
-  return reply instanceof SetReply ? reply.items : items;
 }
 
 /** The text in one line. */

@@ -36,7 +36,7 @@ export function formatForPeople(reply: Reply, argv: readonly string[] = []): str
 
 /** The text ends with a line end. Bytes of strings are kept (latin1). */
 export function formatRaw(reply: Reply): string {
-  const items = itemsOf(reply);
+  const items = flattened(reply);
   return items === null ? `${rawScalar(reply)}\n` : items.map(formatRaw).join('');
 }
 
@@ -58,7 +58,7 @@ function json(reply: Reply): string {
   if (reply instanceof MapReply) {
     return `{${reply.entries.map(([name, value]) => `${jsonText(rawScalar(name))}:${json(value)}`).join(',')}}`;
   }
-  const items = itemsOf(reply);
+  const items = flattened(reply);
   return items === null
     ? jsonText(typeof reply === 'string' ? reply : rawScalar(reply))
     : `[${items.map(json).join(',')}]`;
@@ -84,7 +84,7 @@ function format(reply: Reply, prefix: string): string {
     if (reply.items.length === 0) return '(empty set)\n';
     return numbered(reply.items, '~', prefix, format);
   }
-  const items = itemsOf(reply);
+  const items = flattened(reply);
   if (items === null) return `${scalar(reply)}\n`;
   if (items.length === 0) return '(empty array)\n';
   return numbered(items, ')', prefix, format);
@@ -104,7 +104,7 @@ function numbered<T>(
 }
 
 /** Elements of an array, or of a value that RESP2 flattens to one; null for anything else. */
-function itemsOf(reply: Reply): readonly Reply[] | null {
+function flattened(reply: Reply): readonly Reply[] | null {
   if (reply instanceof PushReply || reply instanceof SetReply) return reply.items;
   if (reply instanceof MapReply) return reply.entries.flat();
   return Array.isArray(reply) ? reply : null;

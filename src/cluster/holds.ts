@@ -55,7 +55,7 @@ import { fail, historyGone, stepMalformed } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
-import { itemsOf, mustSucceed, textOf } from './internal-replies.ts';
+import { mustItems, mustSucceed, textOf } from './internal-replies.ts';
 import type { LiveTopology } from './topology.ts';
 
 const TOO_MANY_HOLDS = new ErrorReply(
@@ -299,8 +299,8 @@ export class Holds implements HoldsApi {
 
   async list(): ReturnType<HoldsApi['list']> {
     const reply = await this.#host.calls.call(METADATA_GROUP, listSpec, []);
-    return itemsOf(reply)
-      .map(itemsOf)
+    return mustItems(reply)
+      .map(mustItems)
       .map(([id, holder, at, ttlMs]) => ({
         id: Number(id),
         holder: textOf(holder),
@@ -320,7 +320,7 @@ export class Holds implements HoldsApi {
 
   async #change(command: DataCommand, args: readonly Buffer[]): Promise<Changed> {
     const reply = await this.#host.calls.call(METADATA_GROUP, command, args);
-    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = itemsOf(reply).map(Number);
+    const [id = 0, at = 0, revision = 0, floor = 0, expiresAtMs = 0, passed = 0] = mustItems(reply).map(Number);
     return { id, at, revision, floor, expiresAtMs, passed };
   }
 

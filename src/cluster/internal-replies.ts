@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts';
 import { latin1Of } from '../base/latin1.ts';
 import { fail } from '../resp/errors.ts';
-import { ErrorReply, type Reply } from '../resp/reply.ts';
+import { ErrorReply, itemsOf, type Reply } from '../resp/reply.ts';
 
 /** Throws ReplyError if the leader has answered with an error. */
 export function mustSucceed(reply: Reply): Reply {
@@ -10,9 +10,8 @@ export function mustSucceed(reply: Reply): Reply {
 }
 
 /** The same for an answer that is a list. */
-export function itemsOf(reply: Reply): readonly Reply[] {
-  const items = mustSucceed(reply);
-  return Array.isArray(items) ? (items as readonly Reply[]) : [];
+export function mustItems(reply: Reply): readonly Reply[] {
+  return itemsOf(mustSucceed(reply));
 }
 
 /** A string in an answer is bytes, or, if it comes from another node, text with one character per byte. */

@@ -147,3 +147,9 @@ export function errorOf(reply: Reply): ErrorReply | null {
   const { bytes } = reply;
   return new ErrorReply(Buffer.from(bytes.buffer, bytes.byteOffset + 1, bytes.byteLength - 3).toString('latin1'));
 }
+
+/** The elements of an array or a set. Any other reply has none. */
+export function itemsOf(reply: Reply | undefined): readonly Reply[] {
+  const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
+  return reply instanceof SetReply ? reply.items : items;
+}

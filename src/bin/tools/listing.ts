@@ -1,8 +1,8 @@
 /** Follows the cursor of a listing command up to a limit. */
 import { Option } from 'commander';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import { ErrorReply, itemsOf, type Reply } from '../../resp/reply.ts';
 import { latin1 } from '../cli-connection.ts';
-import { itemsOf, rawText } from '../cli-docs.ts';
+import { rawText } from '../cli-docs.ts';
 import { given, readCount } from './arguments.ts';
 import type { ToolContext } from './context.ts';
 

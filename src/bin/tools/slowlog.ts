@@ -1,7 +1,6 @@
 /** `slowlog`: the slow commands of all nodes in one table. */
 import type { Command } from 'commander';
-import type { Reply } from '../../resp/reply.ts';
-import { itemsOf } from '../cli-docs.ts';
+import { itemsOf, type Reply } from '../../resp/reply.ts';
 import type { ToolContext } from './context.ts';
 import { limitOption } from './listing.ts';
 import { addSurveyTool, type SurveyFlags, survey } from './survey.ts';

@@ -1,7 +1,8 @@
 /** `watch`: follows KAHUNA.WATCH, one line for each change. */
 import { once } from 'node:events';
 import { type Command, Option } from 'commander';
-import { itemsOf, rawText } from '../cli-docs.ts';
+import { itemsOf } from '../../resp/reply.ts';
+import { rawText } from '../cli-docs.ts';
 import { Failure } from '../cli-outcome.ts';
 import { addTool, given, readCount, readTimestamp } from './arguments.ts';
 import type { ToolContext } from './context.ts';

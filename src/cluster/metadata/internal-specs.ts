@@ -11,7 +11,7 @@ import { evaluationOf } from '../../partition/evaluate/past/hold-specs.ts';
 import { databasesSignature } from '../../partition/records/merges.ts';
 import type { MergeFacts } from '../../partition/replica/freezing.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { itemsOf } from '../internal-replies.ts';
+import { mustItems } from '../internal-replies.ts';
 import { scriptSpecs } from './script-catalog.ts';
 import { functionSpecs, generationSpecs, memberSpecs, relationSpecs, settingSpecs, userSpecs } from './shared-text.ts';
 
@@ -29,7 +29,7 @@ export const keyspaceSpec = query('%KEYSPACE', 'generic', 'Keys of a database in
 
 /** Throws ReplyError if the partition answered with an error. */
 export function keyspaceOf(reply: Reply): KeyspaceCounts {
-  const [keys = 0, expiring = 0, averageTtlMs = 0, expiringHashes = 0] = itemsOf(reply).map(Number);
+  const [keys = 0, expiring = 0, averageTtlMs = 0, expiringHashes = 0] = mustItems(reply).map(Number);
   return { keys, expiring, averageTtlMs, expiringHashes };
 }
 
@@ -57,7 +57,7 @@ export const mergeFactsSpec = query('%MERGEFACTS', 'kahuna', 'Time, flushes and 
 
 /** Throws ReplyError if the partition answered with an error. */
 export function mergeFactsOf(reply: Reply): MergeFacts {
-  const [nowMs, databases] = itemsOf(reply) as readonly [number, Buffer | string];
+  const [nowMs, databases] = mustItems(reply) as readonly [number, Buffer | string];
   return { nowMs, databases: databases.toString() };
 }
 

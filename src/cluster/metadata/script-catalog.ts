@@ -18,7 +18,7 @@ import { ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PagedString, toBytes } from '../../values/string.ts';
 import type { StringValue, Value } from '../../values/value.ts';
 import type { ScriptCatalog, ScriptCatalogReport } from '../api.ts';
-import { itemsOf } from '../internal-replies.ts';
+import { mustItems } from '../internal-replies.ts';
 import type { TextGroup } from './shared-text.ts';
 
 const SCRIPTS_FULL = new ErrorReply(
@@ -208,7 +208,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     args: readonly Buffer[],
   ): Promise<{ readonly replies: readonly Reply[]; readonly index: LogIndex }> {
     const { reply, index } = await this.#group.call(command, args);
-    return { replies: itemsOf(reply), index };
+    return { replies: mustItems(reply), index };
   }
 
   #remember(sha: string, body: Buffer): Buffer {

@@ -1,6 +1,6 @@
 /** Takes replies apart, and formats their elements for display. */
 import { isUtf8 } from 'node:buffer';
-import { DoubleReply, ErrorReply, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
+import { DoubleReply, ErrorReply, itemsOf, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
 
 const SHOWN_BYTES_MAX = 256;
 const NOTHING = '–';
@@ -18,10 +18,6 @@ export function textOf(reply: Part): string {
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
   if (reply instanceof DoubleReply) return String(reply.value);
   return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
-}
-
-export function itemsOf(reply: Part): readonly Reply[] {
-  return Array.isArray(reply) ? (reply as readonly Reply[]) : [];
 }
 
 /** RESP2 sends a map as a flat list. */

@@ -1,6 +1,6 @@
 /** How the console reads one page of each type of collection. */
-import type { Reply } from '../../resp/reply.ts';
-import { itemsOf, textOf } from './cells.ts';
+import { itemsOf, type Reply } from '../../resp/reply.ts';
+import { textOf } from './cells.ts';
 import type { Words } from './console-client.ts';
 
 export interface ElementPage {

@@ -1,5 +1,5 @@
 /** KAHUNA.FORGET lists the records of KAHUNA.ONCE page by page, and deletes each page with an ordinary write. */
-import { itemsOf, textOf } from '../../../cluster/internal-replies.ts';
+import { mustItems, textOf } from '../../../cluster/internal-replies.ts';
 import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
@@ -38,8 +38,8 @@ async function deleteRecords(session: Session, matchesOwner: (owner: string) => 
   let count = 0;
   let cursor = '0';
   do {
-    const [next, page] = itemsOf(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
-    const keys = itemsOf(page ?? null)
+    const [next, page] = mustItems(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
+    const keys = mustItems(page ?? null)
       .map(textOf)
       .filter((key) => matchesOwner(ownerOfRecord(key)));
     if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));
