@@ -9,7 +9,7 @@ export function mustSucceed(reply: Reply): Reply {
   return reply instanceof ErrorReply ? fail(reply) : reply;
 }
 
-/** The same for an answer that is a list. */
+/** The same for an answer that is a list, of which it returns the elements. */
 export function mustItems(reply: Reply): readonly Reply[] {
   return itemsOf(mustSucceed(reply));
 }

@@ -23,7 +23,7 @@ import { KEY_NAMES, TRANSACTION_IDS } from '../partition/records/transaction-mes
 import type { KeyCheck, KeyName } from '../partition/records/transaction-parts.ts';
 import { tryAgain, UNBLOCKED } from '../resp/errors.ts';
 import { isWrongPartition } from '../resp/wrong-partition.ts';
-import { ErrorReply, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
+import { ErrorReply, itemsOf, NULL_ARRAY, NullArray, type Reply } from '../resp/reply.ts';
 import type { CollectionType } from '../values/collections/types.ts';
 import type { Attempt } from './commit/attempt.ts';
 import { isSameName, keysByGroup } from './keys.ts';
@@ -173,7 +173,7 @@ function nextReservation(
 }
 
 function reservedKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
-  const [at, version] = (Array.isArray(reply) ? reply : []) as readonly Reply[];
+  const [at, version] = itemsOf(reply);
   const { namespace, key } = mustExist(keys[Number(at)], 'a leader reserves a key that was named');
   return { namespace, key, version: Number(version) };
 }

@@ -3,7 +3,7 @@
  */
 import { INVALID_CURSOR, SYNTAX_ERROR, cString, fail } from '../../resp/errors.ts';
 import { compileGlob } from '../../resp/glob.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { itemsOf, type Reply } from '../../resp/reply.ts';
 import { clampToSafe } from '../../values/integer.ts';
 import { type Namespace, VALUE_TYPES, type ValueType } from '../../values/value.ts';
 import type { Args } from '../framework/args.ts';
@@ -126,7 +126,7 @@ const keys = defineCommand({
   countsLookups: false,
   allKeys: {
     kind: 'joined',
-    join: (replies) => replies.flatMap((reply) => (Array.isArray(reply) ? (reply as readonly Reply[]) : [])),
+    join: (replies) => replies.flatMap(itemsOf),
   },
   run: (view, args): Reply => {
     const glob = args.text();
