@@ -175,7 +175,7 @@ export interface RaftConfig {
   readonly inflightBytesMax: number;
   /**
    * The size of the entries that all groups of this node have in flight to another. These groups then share
-   * `inflightBytesMax`, except that each may always use `appendBytesMax`.
+   * `inflightBytesMax`, except that each may send another append while it has less than `appendBytesMax` in flight.
    */
   readonly inflightBytesTo?: ((node: NodeId) => number) | undefined;
   /**

@@ -17,15 +17,16 @@ async function startSending(options = {}) {
   return sending;
 }
 
-function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(), bytes = 100, confState = LEARNER }) {
+function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(), bytes = 100, ...options }) {
+  const { confState = LEARNER, others = [], followsSnapshot = false } = options;
   const follower = new Progress(2, 1, { inflightBytesMax: 1_000 });
   follower.becomeSnapshot(1);
   const files = new Map();
-  const sending = { time, follower, sentMs: -Infinity, isOver: false };
+  const sending = { time, follower, sentMs: -Infinity, isOver: false, isUp: true };
   const core = {
     term: 1,
     confState,
-    followers: () => [follower],
+    followers: () => [follower, ...others],
     termAt: (index) => index,
     entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(bytes) }),
   };
@@ -45,10 +46,11 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     isRemoved: () => false,
     flow: { admitsBacklog: () => true },
     disks: { hasSpace: () => true },
-    peers: { isUp: () => files.size > 0, lagOf: ignore },
+    peers: { isUp: () => sending.isUp && files.size > 0, lagOf: ignore },
     sharedWindow,
   };
-  void new Backlog(host, { to: 2, index: 0, term: null }).sendOnReturn().then(() => (sending.isOver = true));
+  const backlog = new Backlog(host, { to: 2, index: 0, term: followsSnapshot ? 1 : null });
+  void (followsSnapshot ? backlog.send() : backlog.sendOnReturn()).then(() => (sending.isOver = true));
   return sending;
 }
 
@@ -70,10 +72,10 @@ describe('a backlog gives way to a snapshot', () => {
 });
 
 describe('a backlog whose follower has not acknowledged that of another group', () => {
-  async function startBoth(confState = LEARNER) {
+  async function startBoth(options = {}) {
     const shared = { time: new VirtualTime(), sharedWindow: new BacklogWindow() };
     const first = await startSending({ ...shared, bytes: UNACKNOWLEDGED_BYTES_MAX });
-    const second = keepEntry({ ...shared, confState });
+    const second = keepEntry({ ...shared, ...options });
     await shared.time.pass(900);
     return { time: shared.time, first, second };
   }
@@ -99,7 +101,38 @@ describe('a backlog whose follower has not acknowledged that of another group', 
   });
 
   it('does not wait if its group lacks a majority', async () => {
-    const { second } = await startBoth({ voters: [1, 2], learners: [] });
+    const { second } = await startBoth({ confState: { voters: [1, 2], learners: [] } });
     assert.ok(second.sentMs > 0);
+  });
+
+  it('does not wait while the third voter also gets a backlog', async () => {
+    const third = new Progress(3, 1, { inflightBytesMax: 1_000 });
+    const { time, second } = await startBoth({ confState: { voters: [1, 2, 3], learners: [] }, others: [third] });
+    assert.equal(second.sentMs, -Infinity);
+    third.becomeSnapshot(1);
+    await time.pass(20);
+    assert.ok(second.sentMs > 0);
+  });
+
+  it('ends if the node fails meanwhile, so that other snapshots can begin', async () => {
+    const sharedWindow = new BacklogWindow();
+    sharedWindow.grants({ unacknowledgedBytes: UNACKNOWLEDGED_BYTES_MAX }, null);
+    const sending = keepEntry({ sharedWindow, followsSnapshot: true });
+    await sending.time.pass(20_000);
+    assert.ok(!sending.isOver);
+    sending.isUp = false;
+    await sending.time.pass(11_000);
+    assert.ok(sending.isOver);
+  });
+
+  it('passes a waiting one only if there is room for both', () => {
+    const window = new BacklogWindow();
+    const [first, second, third] = [UNACKNOWLEDGED_BYTES_MAX, 0, 0].map((bytes) => ({ unacknowledgedBytes: bytes }));
+    window.grants(first, null);
+    assert.ok(!window.grants(second, { bytes: 1, isUrgent: false }));
+    first.unacknowledgedBytes--;
+    assert.ok(!window.grants(third, { bytes: 1, isUrgent: false }));
+    first.unacknowledgedBytes = 0;
+    assert.ok(window.grants(third, { bytes: 1, isUrgent: false }));
   });
 });

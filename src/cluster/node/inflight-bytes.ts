@@ -4,7 +4,7 @@ import type { Clock } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { followerOf } from '../snapshots/peers.ts';
 
-/** A sum takes time in proportion to the groups. Each of them can send only about one long append meanwhile. */
+/** A sum visits all groups, so it is cached. In this time, a group can send only about one long append. */
 const CACHED_MS = 1;
 
 export function createInflightSum(replicas: () => Iterable<Replica>, clock: Clock): (node: NodeId) => number {

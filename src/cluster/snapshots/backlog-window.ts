@@ -1,6 +1,6 @@
 /**
  * Bounds the unacknowledged bytes of all backlogs to one node, because that node writes them to one log. The backlogs
- * take turns, so that none outgrows its bound while another one is sent.
+ * take turns, because the files of one that waits keep growing.
  */
 import { BATCH_BYTES_MAX } from '../../partition/limits.ts';
 
@@ -10,23 +10,38 @@ interface Sender {
   readonly unacknowledgedBytes: number;
 }
 
+interface Demand {
+  readonly bytes: number;
+  /** An urgent file does not wait, but its bytes count. */
+  readonly isUrgent: boolean;
+}
+
 export class BacklogWindow {
   readonly #senders = new Set<Sender>();
-  /** In order of arrival. */
-  readonly #waiting = new Set<Sender>();
+  /** The sizes of the files that wait, in order of arrival. */
+  readonly #waiting = new Map<Sender, number>();
 
-  /** True if one file may be sent now. Otherwise the sender must ask again, or call `stopWaiting` or `leave`. */
-  tryTake(sender: Sender): boolean {
+  /** True if the file may be sent now. Otherwise it keeps its place until the sender has none (null), or leaves. */
+  grants(sender: Sender, demand: Demand | null): boolean {
     this.#senders.add(sender);
-    const [first] = this.#waiting.add(sender);
-    if (first !== sender) return false;
-    let bytes = 0;
-    for (const { unacknowledgedBytes } of this.#senders) bytes += unacknowledgedBytes;
-    return bytes < UNACKNOWLEDGED_BYTES_MAX && this.#waiting.delete(sender);
+    if (demand !== null && !demand.isUrgent && !this.#hasRoom(sender, demand.bytes)) {
+      this.#waiting.set(sender, demand.bytes);
+      return false;
+    }
+    this.#waiting.delete(sender);
+    return demand !== null;
   }
 
-  stopWaiting(sender: Sender): void {
-    this.#waiting.delete(sender);
+  /** The first file may exceed the bound. Another one may pass only if it leaves room for those before it. */
+  #hasRoom(sender: Sender, bytes: number): boolean {
+    let room = UNACKNOWLEDGED_BYTES_MAX;
+    for (const { unacknowledgedBytes } of this.#senders) room -= unacknowledgedBytes;
+    let bytesBefore = 0;
+    for (const [other, otherBytes] of this.#waiting) {
+      if (other === sender) break;
+      bytesBefore += otherBytes;
+    }
+    return bytesBefore === 0 ? room > 0 : room >= bytesBefore + bytes;
   }
 
   leave(sender: Sender): void {

@@ -49,7 +49,7 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-/** Lost files are sent again only after a pause, which a steady supply of new files would prevent without this bound. */
+/** Lost files are sent again only after a pause in sending. This bound forces that pause. */
 const UNACKNOWLEDGED_FILES_MAX = 4;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
@@ -232,7 +232,7 @@ export class Backlog {
   }
 
   async #send(): Promise<void> {
-    const { platform, replica, stage, log } = this.#host;
+    const { platform, replica, stage, log, peers } = this.#host;
     // The follower holds recent entries in memory. This rate is more than a leader accepts from its clients, and bounds
     // that memory.
     const tokens = new TokenBucket(
@@ -256,11 +256,10 @@ export class Backlog {
       if (first === undefined && this.#writing === null && this.#dueEntries().length === 0) return;
       const next = this.#files.slice(0, UNACKNOWLEDGED_FILES_MAX).find(({ last }) => last > this.#sentIndex);
       const isDue = next !== undefined && follower.state === 'snapshot' && !follower.isFull;
-      if (!isDue) this.#host.sharedWindow.stopWaiting(this);
       if (first !== undefined && first.last <= match) {
         this.#files.shift();
         await stage.removeFile(first.name);
-      } else if (isDue && this.#tryTakeRoom()) {
+      } else if (this.#mayTakeRoom(isDue ? next : null) && isDue) {
         this.#sentIndex = next.last;
         await sleep(platform, tokens.spend(next.bytes));
         await this.#untilAdmitted(next.bytes);
@@ -268,7 +267,7 @@ export class Backlog {
         unansweredMs = 0;
       } else {
         await sleep(platform, SEND_LOOK_MS);
-        const waitsForOthers = isDue && this.unacknowledgedBytes === 0;
+        const waitsForOthers = isDue && this.unacknowledgedBytes === 0 && isPresent(replica, this.#to, peers);
         if (waitsForOthers || this.#isHeldUp(follower)) continue;
         stalledMs += SEND_LOOK_MS;
         unansweredMs += SEND_LOOK_MS;
@@ -276,11 +275,10 @@ export class Backlog {
     }
   }
 
-  #tryTakeRoom(): boolean {
+  #mayTakeRoom(file: KeptFile | null): boolean {
     const { replica, peers, sharedWindow } = this.#host;
-    if (!isNeededForMajority(replica, this.#to, peers)) return sharedWindow.tryTake(this);
-    sharedWindow.stopWaiting(this);
-    return true;
+    const demand = file && { bytes: file.bytes, isUrgent: isNeededForMajority(replica, this.#to, peers) };
+    return sharedWindow.grants(this, demand);
   }
 
   /** It is 0 for a replica that is full, which may stay so for long and must not hold up the others. */

@@ -20,13 +20,14 @@ export function isPresent(replica: Replica, member: NodeId, peers: Peers): boole
   return member === replica.node || (peers.isUp(member) && followerOf(replica, member)?.isThere !== false);
 }
 
-/** True if the group cannot commit before this member has its snapshot. */
+/** True if the group cannot commit before this member has its snapshot or its backlog. */
 export function isNeededForMajority(replica: Replica, member: NodeId, peers: Peers): boolean {
   const { voters } = replica.core.confState;
   const others = voters.filter((id) => {
     const phase = peers.lagOf(replica.group, id);
     const needsSnapshot = id === member || phase === 'receiving a snapshot' || phase === 'installing a snapshot';
-    return !needsSnapshot && isPresent(replica, id, peers);
+    // Only the leader can tell a backlog from ordinary appends.
+    return !needsSnapshot && followerOf(replica, id)?.state !== 'snapshot' && isPresent(replica, id, peers);
   });
   return voters.includes(member) && 2 * others.length <= voters.length;
 }
