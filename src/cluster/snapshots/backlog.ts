@@ -24,7 +24,7 @@ import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
-import { BATCH_BYTES_MAX, LOG_BYTES_MAX } from '../../partition/limits.ts';
+import { LOG_BYTES_MAX } from '../../partition/limits.ts';
 import { memoryOf } from '../../partition/replica/log-window.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { decodeMessage, encodeMessage } from '../../raft/codec.ts';
@@ -42,6 +42,11 @@ import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.
 import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
+/**
+ * A file is encoded, checked and sent in one step each. With 4 MiB, the p99 of locks is half as long again while a node
+ * catches up (bench: compat/bench/growth).
+ */
+const FILE_BYTES = 1024 * 1024;
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
 const LOG_MEMORIES_IN_MEMORY = 2;
@@ -49,8 +54,8 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-/** Lost files are sent again only after a pause in sending. This bound forces that pause. */
-const UNACKNOWLEDGED_FILES_MAX = 4;
+/** Lost files are sent again only after a pause in sending. This bound forces that pause within GRACE_MS. */
+const UNACKNOWLEDGED_FILES_MAX = 8;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
 const GRACE_MS = 10_000;
@@ -178,13 +183,13 @@ export class Backlog {
     if (!window.isLong) return [];
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let index = this.#keptIndex + 1; index <= appliedIndex && bytes < BATCH_BYTES_MAX; index++) {
+    for (let index = this.#keptIndex + 1; index <= appliedIndex && bytes < FILE_BYTES; index++) {
       const entry = core.entry(index);
       if (entry === undefined) throw new Error('clients write faster than the entries can be kept');
       entries.push(entry);
       bytes += memoryOf(entry);
     }
-    return bytes >= Math.min(BATCH_BYTES_MAX, keepBytes / 2) ? entries : [];
+    return bytes >= Math.min(FILE_BYTES, keepBytes / 2) ? entries : [];
   }
 
   #keptUpTo(index: LogIndex): void {
