@@ -7,7 +7,6 @@ import { bareId } from '../../base/subrecord-ids.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { OrderCounts } from '../../values/collections/order-counts.ts';
 import type { ReadOrderKeys } from '../../values/collections/recount.ts';
-import { WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { HistoryReads } from '../evaluate/past/history-reads.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { openCounts, writeCounts } from '../evaluate/stored/stored-counts.ts';
@@ -34,9 +33,7 @@ export class BlockSplits {
 
   /** Starts `split` in the background, for callers that do not wait for its end. */
   start(resident: ResidentKey): void {
-    this.split(resident).catch((error: unknown) => {
-      if (!this.#parts.evaluator.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);
-    });
+    this.split(resident).catch(this.#parts.evaluator.readFailed);
   }
 
   /** Splits large blocks of the key's sorted set, or joins a split that is under way. */

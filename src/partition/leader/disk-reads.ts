@@ -87,14 +87,9 @@ export class DiskReads implements JobHolder {
       },
       (error: unknown) => {
         if (error instanceof WrongPartition && waitTable.isSuspended(job)) waitTable.refuse(job, WRONG_PARTITION);
-        else this.failed(error);
+        else this.#parts.evaluator.readFailed(error);
       },
     );
-  }
-
-  /** Reading stored data has failed. A key in the wrong partition is not damage: the partition was split meanwhile. */
-  failed(error: unknown): void {
-    if (!this.#parts.evaluator.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);
   }
 
   #read(job: Job, need: DataNeed): Promise<unknown> {
@@ -126,15 +121,11 @@ export class DiskReads implements JobHolder {
   /** Lets a task wait for a read. If the read fails, the replica leaves service, and the task does not continue. */
   *inTask<T>(reading: Promise<T>): Task<T> {
     const results: T[] = [];
-    reading.then(
-      (result) => {
-        results.push(result);
-        if (!this.#parts.evaluator.isOver) this.#host.wake();
-      },
-      (error: unknown) => {
-        this.failed(error);
-      },
-    );
+    const { evaluator } = this.#parts;
+    reading.then((result) => {
+      results.push(result);
+      if (!evaluator.isOver) this.#host.wake();
+    }, evaluator.readFailed);
     for (;;) {
       for (const result of results) return result;
       yield 'stalled';

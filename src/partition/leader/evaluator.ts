@@ -23,7 +23,7 @@ import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import { ONCE_NAMESPACE } from '../../values/value.ts';
 import type { Batch } from '../evaluate/batch.ts';
 import { ReplicaDamaged } from '../damage.ts';
-import { RequestAborted, Suspend } from '../evaluate/evaluation-interrupts.ts';
+import { RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
@@ -88,6 +88,11 @@ export class Evaluator {
     this.batch = parts.batch;
     this.lockObserver = new LockObserver(host, parts.view);
   }
+
+  /** Reading stored data has failed. A key in the wrong partition is not damage: the partition was split meanwhile. */
+  readonly readFailed = (error: unknown): void => {
+    if (!this.isOver && !(error instanceof WrongPartition)) this.#host.reader.fail(error);
+  };
 
   /** The entry that holds the last change, or will hold it. */
   get lastChangeIndex(): LogIndex {

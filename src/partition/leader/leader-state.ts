@@ -80,7 +80,6 @@ export class LeaderState implements EvaluationContext {
   readonly #scheduler: Scheduler;
   readonly #evaluator: Evaluator;
   readonly #results: ReadResults;
-  readonly #diskReads: DiskReads;
 
   constructor(host: EvictingHost, state: PartitionState, open: StoredTransactions) {
     const { batch, locks } = this;
@@ -142,19 +141,17 @@ export class LeaderState implements EvaluationContext {
     this.#scheduler = scheduler;
     this.#evaluator = evaluator;
     this.#results = results;
-    this.#diskReads = diskReads;
     const { dataLimit } = host;
-    const failed = (error: unknown): void => diskReads.failed(error);
     const isBusy = (): boolean => evaluator.isOver || this.swept.isBusy;
-    const eviction = dataLimit === undefined ? null : new Eviction(host, dataLimit, { evaluator, isBusy, failed });
+    const eviction = dataLimit === undefined ? null : new Eviction(host, dataLimit, { evaluator, isBusy });
     this.#eviction = eviction;
-    this.#lockCollector = new LockCollector(host, { evaluator, target: this.swept, failed });
+    this.#lockCollector = new LockCollector(host, { evaluator, target: this.swept });
     view.residents.onUnloaded = (resident) => {
       expiries.expectStored(resident.dueAtMs);
       eviction?.stored.dropped(resident);
     };
     view.reset(state);
-    this.#onceCount = new OnceCount(host, evaluator, failed);
+    this.#onceCount = new OnceCount(host, evaluator);
     if (state.keyCounts.some((count) => count > 0)) expiries.takeUpStored();
     time.wakeAt(this.sweeper.nextMs);
     view.participants.takeUp(open, host.time.now());
@@ -320,9 +317,7 @@ export class LeaderState implements EvaluationContext {
     this.answers.runDue(nowMs);
     this.ranges.trim();
     this.#scheduler.runDue();
-    this.sweeper.tick(nowMs, (error) => {
-      this.#diskReads.failed(error);
-    });
+    this.sweeper.tick(nowMs, this.#evaluator.readFailed);
     time.wakeAt(this.sweeper.nextMs);
     this.#lockCollector.check();
     this.#onceCount.check();

@@ -14,14 +14,11 @@ import type { LeaderHost } from './leader-host.ts';
 export class OnceCount {
   readonly #host: LeaderHost;
   readonly #evaluator: Evaluator;
-  readonly #failed: (error: unknown) => void;
   #countsAtMs = 0;
 
-  /** `failed` is called if the store cannot be read. */
-  constructor(host: LeaderHost, evaluator: Evaluator, failed: (error: unknown) => void) {
+  constructor(host: LeaderHost, evaluator: Evaluator) {
     this.#host = host;
     this.#evaluator = evaluator;
-    this.#failed = failed;
     const { changes, namespaces } = evaluator.view;
     if (namespaces.keyCount(ONCE_NAMESPACE) === 0) changes.onceUsage = new OnceUsage();
   }
@@ -38,7 +35,7 @@ export class OnceCount {
     // All earlier changes are in the snapshot then, and all later ones are noted in `usage`.
     this.#evaluator.closeBatch();
     host.snapshotAt(host.lastIndex, (snapshot) => {
-      if (snapshot !== null) this.#count(usage, snapshot).catch(this.#failed);
+      if (snapshot !== null) this.#count(usage, snapshot).catch(this.#evaluator.readFailed);
       else {
         changes.onceUsage = null;
         this.#countsAtMs = host.clock.monotonicMs() + COUNT_PAUSE_MS;

@@ -151,15 +151,10 @@ export class Sweeper {
       return;
     }
     this.#isRunning = true;
-    this.#step(nowMs).then(
-      () => {
-        this.#isRunning = false;
-        this.#target.wakeAt(this.#nextMs);
-      },
-      (error: unknown) => {
-        if (!this.#target.isOver) failed(error);
-      },
-    );
+    this.#step(nowMs).then(() => {
+      this.#isRunning = false;
+      this.#target.wakeAt(this.#nextMs);
+    }, failed);
   }
 
   /** True if another walk would find nothing. */

@@ -38,8 +38,6 @@ interface EvictionParts {
   readonly evaluator: Evaluator;
   /** True while nothing may be deleted in the background. */
   readonly isBusy: () => boolean;
-  /** The store cannot be read. */
-  readonly failed: (error: unknown) => void;
 }
 
 export class Eviction {
@@ -56,7 +54,7 @@ export class Eviction {
     this.group = host.group;
     this.term = host.term;
     this.slots = { first: host.slots.first, last: host.slots.last };
-    this.stored = new StoredCandidates(host, parts.evaluator, { ready: () => limit.wake(), failed: parts.failed });
+    this.stored = new StoredCandidates(host, parts.evaluator, () => limit.wake());
     this.#host = host;
     this.#limit = limit;
     this.#parts = parts;
@@ -86,7 +84,7 @@ export class Eviction {
   }
 
   #beginCount(): void {
-    const { evaluator, failed } = this.#parts;
+    const { evaluator } = this.#parts;
     const { changes, namespaces } = evaluator.view;
     const size = new DataSize(this.#limit);
     changes.size = size;
@@ -97,7 +95,7 @@ export class Eviction {
     evaluator.closeBatch();
     const flushedAt = DATABASES.map((namespace) => namespaces.flushedAt(namespace));
     this.#host.snapshotAt(this.#host.lastIndex, (snapshot) => {
-      if (snapshot !== null) this.#count(size, snapshot, flushedAt, hasRecords).catch(failed);
+      if (snapshot !== null) this.#count(size, snapshot, flushedAt, hasRecords).catch(evaluator.readFailed);
       else if (changes.size === size) {
         changes.size = null;
         this.#countsAtMs = this.#host.clock.monotonicMs() + COUNT_PAUSE_MS;

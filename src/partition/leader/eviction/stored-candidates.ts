@@ -29,16 +29,10 @@ const REST_MS_MIN = 10_000;
 /** Candidates that were passed over for this long give way to the next page, in ms. */
 const CANDIDATE_AGE_MS = 1_000;
 
-interface Listener {
-  /** A page has been read. */
-  ready(): void;
-  failed(error: unknown): void;
-}
-
 export class StoredCandidates {
   readonly #host: LeaderHost;
   readonly #evaluator: Evaluator;
-  readonly #listener: Listener;
+  readonly #onPage: () => void;
   #policy: EvictionPolicy | null = null;
   /** The coldest is last. */
   #candidates: Candidate[] = [];
@@ -52,10 +46,11 @@ export class StoredCandidates {
   #barrenSinceMs: number | null = null;
   #restsUntilMs = 0;
 
-  constructor(host: LeaderHost, evaluator: Evaluator, listener: Listener) {
+  /** `onPage` is called when a page has been read. */
+  constructor(host: LeaderHost, evaluator: Evaluator, onPage: () => void) {
     this.#host = host;
     this.#evaluator = evaluator;
-    this.#listener = listener;
+    this.#onPage = onPage;
   }
 
   /**
@@ -112,13 +107,10 @@ export class StoredCandidates {
   #startReading(policy: EvictionPolicy, nowMs: number): void {
     this.#isReading = true;
     if (this.#position === null) this.#barrenSinceMs = nowMs;
-    this.#read(policy).then(
-      () => {
-        this.#isReading = false;
-        this.#listener.ready();
-      },
-      (error: unknown) => this.#listener.failed(error),
-    );
+    this.#read(policy).then(() => {
+      this.#isReading = false;
+      this.#onPage();
+    }, this.#evaluator.readFailed);
   }
 
   async #read(policy: EvictionPolicy): Promise<void> {

@@ -35,8 +35,6 @@ type CollectorHost = Pick<LeaderHost, 'data' | 'range' | 'clock' | 'ephemeral' |
 interface CollectorParts {
   readonly evaluator: Evaluator;
   readonly target: Pick<SweepTarget, 'isBusy' | 'isOver' | 'wakeAt'>;
-  /** The store cannot be read. */
-  readonly failed: (error: unknown) => void;
 }
 
 interface Walk {
@@ -66,22 +64,17 @@ export class LockCollector {
   /** Starts a step if one is needed. Hot path: it is called for each applied batch. */
   check(): void {
     if (this.#nextMs === Number.POSITIVE_INFINITY || (this.#walk === null && !this.#hasTooMany())) return;
-    const { target, failed } = this.#parts;
+    const { evaluator, target } = this.#parts;
     if (this.#host.clock.monotonicMs() < this.#nextMs) {
       target.wakeAt(this.#nextMs);
       return;
     }
     this.#nextMs = Number.POSITIVE_INFINITY;
-    this.#step((this.#walk ??= { position: this.#host.range.start, keys: [], keptCount: 0 })).then(
-      (pauseMs) => {
-        if (target.isOver) return;
-        this.#nextMs = this.#host.clock.monotonicMs() + pauseMs;
-        this.check();
-      },
-      (error: unknown) => {
-        if (!target.isOver) failed(error);
-      },
-    );
+    this.#step((this.#walk ??= { position: this.#host.range.start, keys: [], keptCount: 0 })).then((pauseMs) => {
+      if (target.isOver) return;
+      this.#nextMs = this.#host.clock.monotonicMs() + pauseMs;
+      this.check();
+    }, evaluator.readFailed);
   }
 
   #hasTooMany(): boolean {
