@@ -32,13 +32,11 @@ import { Overlay } from '../evaluate/overlay/overlay.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { stagedElements } from '../evaluate/staged-content.ts';
 import { STAGED_WRITES_BYTES_MAX } from '../limits.ts';
-import type { DiskReads } from './disk-reads.ts';
-import type { Evaluator } from './evaluator.ts';
 import { TaskQueue, whileSuspended } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
 import { WriteBarrier } from './write-barrier.ts';
-import type { Scheduler, Task } from './scheduler.ts';
-import type { StagedWrites } from './staged-writes.ts';
+import type { Task } from './scheduler.ts';
+import type { StagingParts } from './staged-writes.ts';
 import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** After this many detached attempts, a request runs on the leader's own keys and blocks the partition. */
@@ -61,12 +59,8 @@ interface Result {
   readonly reply: Reply;
 }
 
-interface DetachedParts {
-  readonly evaluator: Evaluator;
+interface DetachedParts extends StagingParts {
   readonly waitTable: WaitTable;
-  readonly scheduler: Scheduler;
-  readonly diskReads: DiskReads;
-  readonly staged: StagedWrites;
 }
 
 export class DetachedEvaluations implements JobHolder {

@@ -27,21 +27,12 @@ import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import type { StagedContent } from '../evaluate/staged-content.ts';
 import { recordChangesIn } from '../records/entry-format.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
-import type { DiskReads } from './disk-reads.ts';
-import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { Scheduler, Task } from './scheduler.ts';
-import type { StagedWrites } from './staged-writes.ts';
+import type { Task } from './scheduler.ts';
+import type { StagingParts } from './staged-writes.ts';
 
 /** The limits of one read from LevelDB. */
 const READ_BUDGET = { entries: 4_000, bytes: 1024 * 1024 };
-
-interface RelocationsParts {
-  readonly evaluator: Evaluator;
-  readonly scheduler: Scheduler;
-  readonly staged: StagedWrites;
-  readonly diskReads: DiskReads;
-}
 
 /** The copy of the records under one id. */
 export class RecordCopy {
@@ -90,11 +81,11 @@ export class RecordCopy {
 
 export class Relocations {
   readonly #host: LeaderHost;
-  readonly #parts: RelocationsParts;
+  readonly #parts: StagingParts;
   #isRunning = false;
   #hasLackedSpace = false;
 
-  constructor(host: LeaderHost, parts: RelocationsParts) {
+  constructor(host: LeaderHost, parts: StagingParts) {
     this.#host = host;
     this.#parts = parts;
   }

@@ -19,6 +19,7 @@ import type { LogIndex } from '../../base/ids.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
 import type { StagedContent } from '../evaluate/staged-content.ts';
 import { STAGED_WRITES_UNAPPLIED_BYTES, STAGED_WRITES_UNCOMMITTED } from '../limits.ts';
+import type { DiskReads } from './disk-reads.ts';
 import type { Evaluator } from './evaluator.ts';
 import { TaskQueue } from './job-tasks.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -27,6 +28,14 @@ import type { Sweeper } from './sweeper.ts';
 
 /** Bytes that are written between two points at which the work may pause. */
 const STEP_BYTES = 4 * 1024;
+
+/** What a task needs that loads a large value and stages records for it. */
+export interface StagingParts {
+  readonly evaluator: Evaluator;
+  readonly scheduler: Scheduler;
+  readonly diskReads: DiskReads;
+  readonly staged: StagedWrites;
+}
 
 interface StagedWritesParts {
   readonly evaluator: Evaluator;

@@ -15,11 +15,9 @@ import type { Batch } from '../evaluate/batch.ts';
 import { moveMember } from '../evaluate/record-writer.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { countMove, openCounts } from '../evaluate/stored/stored-counts.ts';
-import type { DiskReads } from './disk-reads.ts';
-import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
-import type { Scheduler, Task } from './scheduler.ts';
-import type { StagedWrites } from './staged-writes.ts';
+import type { Task } from './scheduler.ts';
+import type { StagingParts } from './staged-writes.ts';
 
 /**
  * Minimum size for a stored order, as a multiple of `zset-max-listpack-entries` or `stream-node-max-entries`: 16,384
@@ -34,20 +32,13 @@ const LOADED_UP_TO = 4;
 const MEMBERS_PER_STEP = 16;
 const EVERY_PENDING = { ...ALL_PENDING, count: Number.POSITIVE_INFINITY };
 
-interface StoredOrdersParts {
-  readonly evaluator: Evaluator;
-  readonly scheduler: Scheduler;
-  readonly staged: StagedWrites;
-  readonly diskReads: DiskReads;
-}
-
 export class StoredOrders {
   readonly #host: LeaderHost;
-  readonly #parts: StoredOrdersParts;
+  readonly #parts: StagingParts;
   /** Only one order is stored at a time, since its collection stays in memory. That is the first of these keys. */
   readonly #waiting = new Set<ResidentKey>();
 
-  constructor(host: LeaderHost, parts: StoredOrdersParts) {
+  constructor(host: LeaderHost, parts: StagingParts) {
     this.#host = host;
     this.#parts = parts;
   }

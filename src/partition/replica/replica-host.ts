@@ -11,6 +11,7 @@ import type { RaftLog } from '../../storage/log/types.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
 import type { KeyspaceStats } from '../evaluate/keyspace-stats.ts';
 import type { WriteFlow } from '../leader/flow/log-pressure.ts';
+import type { LeaseOptions } from '../leader/leadership.ts';
 import type { RedlockDetector } from '../leader/locks/redlock-detector.ts';
 import type { MemoryBudget } from '../evaluate/cache/resident.ts';
 import type { NodeDataLimit } from '../leader/eviction/eviction.ts';
@@ -116,7 +117,7 @@ export interface ReplicaHost<Replica> extends NodeServices {
   slotsChanged(): void;
 }
 
-export interface ReplicaOptions {
+export interface ReplicaOptions extends LeaseOptions {
   readonly group: GroupId;
   readonly core: RaftCore;
   /** The replica changes them when it is split; scanner and `slotOf` depend on them. */
@@ -124,9 +125,6 @@ export interface ReplicaOptions {
   readonly reader: RecordReader;
   readonly scanner: Scanner;
   readonly slotOf: (key: string) => number;
-  readonly readConsistency: 'quorum' | 'lease';
-  /** Length of a lease from the start of the round that granted it, in ms; below the election time-out. */
-  readonly leaseMs: number;
   readonly commandTimeoutMs: () => number;
   /** Answers stay in the log for this time, in ms: longer than any request can be repeated. */
   readonly requestWindowMs: number;

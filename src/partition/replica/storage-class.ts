@@ -4,26 +4,18 @@
  *
  * The groups of a class share its store, so they take their checkpoints together.
  */
-import type { Pacer } from '../../base/pacer.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
-import type { Platform } from '../../base/platform.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import type { WholeFiles } from '../../storage/memory/memory-files.ts';
-import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import { CHECKPOINT_LOG_BYTES, COMPACT_AGAIN_MS } from '../limits.ts';
 import { HistoryKeeper, type HistorySettings } from './history-keeper.ts';
 import type { Replica } from './replica.ts';
-import { VersionCollector } from './version-collector.ts';
+import { type CollectorOptions, VersionCollector } from './version-collector.ts';
 
-export interface StorageClassOptions {
-  readonly platform: Pick<Platform, 'clock' | 'process'>;
+export interface StorageClassOptions extends CollectorOptions {
   readonly raftLog: RaftLog;
-  readonly data: DataStore;
   readonly files: WholeFiles;
-  /** Absent if nothing is stored on a disk. */
-  readonly space?: DiskSpace;
-  readonly pace?: Pacer;
   /** Longest time between checkpoints while entries arrive, in ms. */
   readonly checkpointIntervalMs: number;
   readonly history: HistorySettings;
@@ -31,8 +23,6 @@ export interface StorageClassOptions {
   readonly awaitsSettings?: boolean;
   /** False for the terms of earlier or later groups with the same number (cluster/ephemeral/generation.ts). */
   readonly hasTerm?: (term: Term) => boolean;
-  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
-  readonly wakeAt: (atMs: number) => void;
 }
 
 /** Longest time between two checkpoints on a tight disk, in ms. Only a checkpoint lets the log free its files. */

@@ -22,11 +22,13 @@ const NOWHERE = { index: Number.POSITIVE_INFINITY, term: Number.POSITIVE_INFINIT
  */
 const LOW_DISK_HISTORY = { afterMs: 10_000, retentionMs: 1_000 } as const;
 
-interface CollectorOptions {
+export interface CollectorOptions {
   readonly platform: Pick<Platform, 'clock' | 'process'>;
   readonly data: DataStore;
+  /** Absent if nothing is stored on a disk. */
   readonly space?: DiskSpace;
   readonly pace?: Pacer;
+  /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   readonly wakeAt: (atMs: number) => void;
 }
 
