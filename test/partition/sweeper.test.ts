@@ -3,8 +3,8 @@
  * state that it leaves.
  */
 import { strict as assert } from 'node:assert';
-import { Sweeper, type Swept } from '../../src/partition/leader/sweeper.ts';
-import { SweptKeys } from '../../src/partition/leader/swept-keys.ts';
+import { Sweeper } from '../../src/partition/leader/sweeper.ts';
+import { type Swept, SweptKeys } from '../../src/partition/leader/swept-keys.ts';
 import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';

@@ -54,6 +54,8 @@ export interface JobOwner {
 /** CLIENT UNBLOCK ends the wait of another client: as if it had timed out, or with an error. */
 export type Unblocking = 'timeout' | 'error';
 
+type JobFields = RequestId & Pick<Job, 'owner' | 'call' | 'transaction' | 'protocol' | 'deadlineMs' | 'sessionOrder'>;
+
 export class Job implements RequestId {
   readonly owner: JobOwner;
   /** The single command; null for a transaction. */
@@ -118,17 +120,7 @@ export class Job implements RequestId {
   loads = 0;
   #state: JobState = 'outside';
 
-  constructor(fields: {
-    readonly owner: JobOwner;
-    readonly call: JobCall | null;
-    readonly transaction: JobTransaction | null;
-    readonly protocol: Protocol;
-    readonly deadlineMs: number;
-    readonly sessionOrder: number;
-    readonly node: NodeId;
-    readonly epoch: number;
-    readonly counter: number;
-  }) {
+  constructor(fields: JobFields) {
     this.owner = fields.owner;
     this.call = fields.call;
     this.transaction = fields.transaction;

@@ -20,6 +20,7 @@ import { readPage } from '../../storage/data/mvcc-iterator.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import { type ScannedRecord, scannedRecord } from '../records/scanned-record.ts';
 import type { LeaderHost } from './leader-host.ts';
+import type { SweptKeys } from './swept-keys.ts';
 
 /** Records read in one step, and the limits for reading them among older versions. */
 const RECORDS_PER_STEP = 500;
@@ -53,36 +54,10 @@ interface DeadCollection {
   readonly index: LogIndex;
 }
 
-export interface Swept {
-  readonly count: number;
-  /** The last record is an element of a collection in which others may have expired. */
-  readonly mayHoldExpired: boolean;
-  /** True if no record is dead and none needs another visit. */
-  readonly areLasting: boolean;
-}
-
-export interface SweepTarget {
-  readonly isOver: boolean;
-  /** True while the log accepts no writes, or LevelDB lags behind: the sweep then waits. */
-  readonly isBusy: boolean;
-  /** True while there is no expiry index, so that only a walk finds what expires outside of memory. */
-  readonly findsExpired: boolean;
-  /** The log index up to which LevelDB holds the changes. */
-  readonly appliedIndex: LogIndex;
-  /** The entry that holds the last change, or will hold it. */
-  readonly lastChangeIndex: LogIndex;
-  /** Prefetches the keys that the elements among these records belong to, which `sweep` looks up. */
-  prefetchOwners(records: readonly ScannedRecord[]): Promise<void>;
-  /** Deletes dead records among these, and has expired ones deleted. */
-  sweep(records: readonly ScannedRecord[]): Swept;
-  /** Asks for `tick` at this monotonic time (ms). */
-  wakeAt(atMs: number): void;
-}
-
 export class Sweeper {
   readonly #data: DataStore;
   readonly #range: RecordRange;
-  readonly #target: SweepTarget;
+  readonly #keys: SweptKeys;
   #position: Uint8Array;
   #nextMs: number;
   #isRunning = false;
@@ -103,13 +78,10 @@ export class Sweeper {
   /** The present or last walk has passed over what expires, and left it to the index. */
   #hasSkippedExpiry = false;
 
-  constructor(
-    { data, range, group, clock }: Pick<LeaderHost, 'data' | 'range' | 'group' | 'clock'>,
-    target: SweepTarget,
-  ) {
+  constructor({ data, range, group, clock }: Pick<LeaderHost, 'data' | 'range' | 'group' | 'clock'>, keys: SweptKeys) {
     this.#data = data;
     this.#range = range;
-    this.#target = target;
+    this.#keys = keys;
     this.#position = range.start;
     const pauses = 1 + (Math.floor(group / FIRST_STEPS_TOGETHER) % FIRST_STEP_PAUSES_MAX);
     this.#nextMs = clock.monotonicMs() + pauses * STEP_PAUSE_MS;
@@ -128,9 +100,9 @@ export class Sweeper {
 
   #stepSoon(nowMs: number): void {
     this.#lastingAt = null;
-    this.#killedAt = this.#target.lastChangeIndex;
+    this.#killedAt = this.#keys.lastChangeIndex;
     this.#nextMs = Math.min(this.#nextMs, nowMs + STEP_PAUSE_MS);
-    this.#target.wakeAt(this.nextMs);
+    this.#keys.wakeAt(this.nextMs);
   }
 
   /** A collection was deleted, by the entry at `index`. */
@@ -145,7 +117,7 @@ export class Sweeper {
 
   /** Starts a step if it is time. `failed` is called when the store cannot be read. */
   tick(nowMs: number, failed: (error: unknown) => void): void {
-    if (this.#isRunning || nowMs < this.#nextMs || this.#target.isBusy) return;
+    if (this.#isRunning || nowMs < this.#nextMs || this.#keys.isBusy) return;
     if (this.#isClean()) {
       this.#nextMs = nowMs + WALK_PAUSE_MS;
       return;
@@ -153,7 +125,7 @@ export class Sweeper {
     this.#isRunning = true;
     this.#step(nowMs).then(() => {
       this.#isRunning = false;
-      this.#target.wakeAt(this.#nextMs);
+      this.#keys.wakeAt(this.#nextMs);
     }, failed);
   }
 
@@ -161,14 +133,14 @@ export class Sweeper {
   #isClean(): boolean {
     if (!this.#hasWalked || this.#dead.size > 0 || this.#lastingAt === null) return false;
     if (this.#lastingAt < this.#killedAt) return false;
-    const { findsExpired, appliedIndex } = this.#target;
+    const { findsExpired, appliedIndex } = this.#keys;
     return !findsExpired || (!this.#hasSkippedExpiry && this.#lastingAt === appliedIndex);
   }
 
   async #step(nowMs: number): Promise<void> {
     const due: DeadCollection[] = [];
     for (const dead of this.#dead.values()) {
-      if (due.length === DEAD_PER_STEP || dead.index > this.#target.appliedIndex) break;
+      if (due.length === DEAD_PER_STEP || dead.index > this.#keys.appliedIndex) break;
       due.push(dead);
     }
     if (due.length === 0) {
@@ -182,21 +154,21 @@ export class Sweeper {
   async #deleteSome(dead: DeadCollection): Promise<void> {
     const { records, next } = await this.#read(dead.range, true);
     // A newer entry for the collection waits until LevelDB has all of its elements.
-    if (this.#target.isOver || this.#target.isBusy || this.#dead.get(dead.id) !== dead) return;
+    if (this.#keys.isOver || this.#keys.isBusy || this.#dead.get(dead.id) !== dead) return;
     // If the sweep deletes nothing, the collection still exists, because its deletion was undone.
-    const isDead = records.length === 0 || this.#target.sweep(records).count > 0;
+    const isDead = records.length === 0 || this.#keys.sweep(records).count > 0;
     if (isDead && next !== undefined) dead.range = { start: next, end: dead.range.end };
     else this.#dead.delete(dead.id);
   }
 
   async #walk(nowMs: number): Promise<void> {
     if (this.#position === this.#range.start) {
-      this.#lastingAt = this.#target.appliedIndex;
+      this.#lastingAt = this.#keys.appliedIndex;
       this.#hasWalked = false;
       this.#hasSkippedExpiry = false;
     }
     const { records, next } = await this.#read({ start: this.#position, end: this.#range.end }, false);
-    if (this.#target.isOver || this.#target.isBusy) return;
+    if (this.#keys.isOver || this.#keys.isBusy) return;
     const last = records.at(-1);
     if (last === undefined && next === undefined) {
       this.#position = this.#range.start;
@@ -206,10 +178,10 @@ export class Sweeper {
       return;
     }
     this.#position = next ?? this.#range.end;
-    this.#hasSkippedExpiry ||= !this.#target.findsExpired;
-    const swept = this.#target.sweep(records);
+    this.#hasSkippedExpiry ||= !this.#keys.findsExpired;
+    const swept = this.#keys.sweep(records);
     if (!swept.areLasting) this.#lastingAt = null;
-    const hasReason = swept.count > 0 || this.#killedAt > 0 || this.#target.findsExpired;
+    const hasReason = swept.count > 0 || this.#killedAt > 0 || this.#keys.findsExpired;
     this.#fruitlessSteps = hasReason ? 0 : this.#fruitlessSteps + 1;
     const pauseMs = this.#fruitlessSteps > FRUITLESS.steps ? FRUITLESS.pauseMs : STEP_PAUSE_MS;
     this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + pauseMs;
@@ -226,7 +198,7 @@ export class Sweeper {
     const budget = { entries: ENTRIES_PER_STEP, bytes: BYTES_PER_STEP };
     const { versions, cursor } = await readPage(this.#data, { range, keysOnly, countMax: RECORDS_PER_STEP, budget });
     const records = versions.map(scannedRecord);
-    await this.#target.prefetchOwners(records);
+    await this.#keys.prefetchOwners(records);
     return { records, next: cursor?.next };
   }
 }

@@ -14,7 +14,14 @@ import type { Evaluator } from './evaluator.ts';
 import type { ExpiredRecords } from './expiry/expired-records.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { LeaderTime } from './leader-time.ts';
-import type { Swept, SweepTarget } from './sweeper.ts';
+
+export interface Swept {
+  readonly count: number;
+  /** The last record is an element of a collection in which others may have expired. */
+  readonly mayHoldExpired: boolean;
+  /** True if no record is dead and none needs another visit. */
+  readonly areLasting: boolean;
+}
 
 interface Owner {
   /** Elements that are not in memory may have expired. */
@@ -39,7 +46,7 @@ interface SweptKeysParts {
   readonly records: ExpiredRecords;
 }
 
-export class SweptKeys implements SweepTarget {
+export class SweptKeys {
   readonly #host: SweptKeysHost;
   readonly #evaluator: Evaluator;
   readonly #parts: SweptKeysParts;
@@ -50,6 +57,7 @@ export class SweptKeys implements SweepTarget {
     this.#parts = parts;
   }
 
+  /** True while there is no expiry index, so that only a walk finds what expires outside of memory. */
   get findsExpired(): boolean {
     return !this.#parts.expiries.isIndexed;
   }
@@ -58,6 +66,7 @@ export class SweptKeys implements SweepTarget {
     return this.#evaluator.isOver;
   }
 
+  /** True while the log accepts no writes, or LevelDB lags behind: the sweep then waits. */
   get isBusy(): boolean {
     const { isOpen, view } = this.#evaluator;
     const { locks } = view.participants;
@@ -76,6 +85,7 @@ export class SweptKeys implements SweepTarget {
     return this.#evaluator.lastChangeIndex;
   }
 
+  /** Prefetches the keys that the elements among these records belong to, which `sweep` looks up. */
   async prefetchOwners(records: readonly ScannedRecord[]): Promise<void> {
     const { prefetcher } = this.#host.reader;
     if (!prefetcher.isActive) return;
@@ -88,6 +98,7 @@ export class SweptKeys implements SweepTarget {
     }
   }
 
+  /** Deletes dead records among these, and has expired ones deleted. */
   sweep(records: readonly ScannedRecord[]): Swept {
     const { view } = this.#evaluator;
     this.#evaluator.beginInBackground();

@@ -13,7 +13,7 @@ import {
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
 import { type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
 import { isThrottleState } from '../../../commands/throttle/throttle.ts';
-import type { LockMark } from '../../../values/lock-marks.ts';
+import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
 /** A key that was created with NX and has no TTL is protected for this long, in ms: an EXPIRE may follow. */
@@ -37,13 +37,7 @@ export function policyOf(name: string, settings: EncodingLimits): EvictionPolicy
   return { isVolatile: name.startsWith('volatile-'), order, frequency: settings, lockKeys: lockKeysOf(settings) };
 }
 
-export interface KeyFacts {
-  readonly key: string;
-  readonly value: unknown;
-  readonly expiresAtMs: number;
-  readonly lockMark: LockMark;
-  readonly version: Timestamp;
-}
+type KeyFacts = Pick<ResidentKey, 'key' | 'value' | 'expiresAtMs' | 'lockMark' | 'version'>;
 
 /** A key that may be evicted, unless it has been used or changed since it was seen. */
 export interface Candidate extends KeyName {

@@ -8,16 +8,12 @@
  * The sums are counted once per Raft tick. In between, leaders add what they propose.
  */
 import { type GroupId, METADATA_GROUP } from '../../../base/ids.ts';
+import type { MemoryShares } from '../../../config/memory-shares.ts';
 
 /** The part of each limit that is divided evenly among the partitions, for use while the node is full. */
 const GUARANTEED_SHARE = 0.25;
 
-/** See config/memory-shares.ts. */
-export interface LogShares {
-  readonly keptLogBytes: number;
-  readonly recentLogBytes: number;
-  readonly unappliedBytes: number;
-}
+type LogShares = Pick<MemoryShares, 'keptLogBytes' | 'recentLogBytes' | 'unappliedBytes'>;
 
 interface CountedReplica {
   readonly group: GroupId;

@@ -15,7 +15,7 @@ import { selectKeys } from '../../../storage/data/selectors.ts';
 import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import type { Evaluator } from '../evaluator.ts';
 import type { LeaderHost } from '../leader-host.ts';
-import type { SweepTarget } from '../sweeper.ts';
+import type { SweptKeys } from '../swept-keys.ts';
 
 const LOCK_RECORDS = selectKeys(LOCK_NAMESPACE);
 const PAGE_BUDGET = { entries: 1_000, bytes: 2 * 1024 * 1024 };
@@ -34,7 +34,7 @@ type CollectorHost = Pick<LeaderHost, 'data' | 'range' | 'clock' | 'ephemeral' |
 
 interface CollectorParts {
   readonly evaluator: Evaluator;
-  readonly target: Pick<SweepTarget, 'isBusy' | 'isOver' | 'wakeAt'>;
+  readonly target: Pick<SweptKeys, 'isBusy' | 'isOver' | 'wakeAt'>;
 }
 
 interface Walk {

@@ -25,7 +25,6 @@ import { mustBeReadable, type Step } from '../../evaluate/steps/transaction-step
 import { ALL_PARTICIPANTS } from '../../records/key-locks.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { LeaderTime } from '../leader-time.ts';
-import type { WaitObserver } from '../waiting/wait-table.ts';
 
 const ASKS_TO_REPEAT = /^(TRYAGAIN|UNCERTAIN) /;
 /** The disk is read without a pause, so the reads for one request end once this many have found no lock. */
@@ -36,7 +35,7 @@ type Scope = 'any' | 'resident' | 'residentInTime';
 
 type Found = Parameters<typeof isLockKey>[2] & { readonly value: unknown };
 
-export class Renewals implements WaitObserver {
+export class Renewals {
   readonly #view: EvaluationView;
   readonly #time: Pick<LeaderTime, 'now'>;
 
@@ -71,6 +70,7 @@ export class Renewals implements WaitObserver {
     if (!job.isStep) this.#view.leases.narrow(job, () => []);
   }
 
+  /** The job is about to be refused, whether or not it has waited. */
   refused(job: Job, error: ErrorReply): void {
     if (error !== PIPELINE_STOPPED && !ASKS_TO_REPEAT.test(error.text)) return;
     const { leases, participants } = this.#view;

@@ -15,6 +15,7 @@ import type { ErrorReply, Reply } from '../../../resp/reply.ts';
 import type { Job } from '../../evaluate/job.ts';
 import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
+import type { Renewals } from '../locks/renewals.ts';
 import { mayLoseReply, type PendingAnswers } from '../pending-answers.ts';
 import type { Scheduler } from '../scheduler.ts';
 import { PipelineSet } from '../pipeline-set.ts';
@@ -28,14 +29,6 @@ const NO_ROOM = 'the request timed out while it waited for room below max-data-s
 export interface JobHolder {
   /** The job has left the table. Not called when leadership ends. */
   finish(job: Job): void;
-}
-
-/** Learns of all jobs that wait (renewals.ts). */
-export interface WaitObserver {
-  entered(job: Job): void;
-  /** The job is about to be refused, whether or not it has waited. */
-  refused(job: Job, error: ErrorReply): void;
-  left(job: Job): void;
 }
 
 interface Wait {
@@ -56,7 +49,8 @@ interface WaitTableParts {
   readonly time: Pick<LeaderTime, 'wakeAt' | 'wakeAtTime'>;
   readonly scheduler: Pick<Scheduler, 'addReady' | 'defer'>;
   readonly answers: Pick<PendingAnswers, 'addRead'>;
-  readonly observer?: WaitObserver;
+  /** Learns of all jobs that wait. */
+  readonly observer?: Pick<Renewals, 'entered' | 'refused' | 'left'>;
 }
 
 export class WaitTable {
