@@ -5,19 +5,25 @@ import { DATABASE_NUMBER } from '../databases.ts';
 /** Where a page begins. */
 const POSITION: s.Schema<Uint8Array> = s.buffer;
 
-/** ChangesWanted (past-changes.ts), with the number of the database instead of its namespace. */
 export const CHANGES_SINCE = s.struct({
+  /** Changes committed after this timestamp … */
   after: s.timestamp,
+  /** … and up to this one. Nothing else may be committed up to it. */
   upTo: s.timestamp,
   database: DATABASE_NUMBER,
+  /** Names one key, or all that begin with a text. One character per byte. */
   filter: s.struct({ isPrefix: s.bool, text: s.latin1 }),
+  /** `next` of the page before; empty: at the beginning. */
   start: POSITION,
 });
 export type ChangesSince = s.Infer<typeof CHANGES_SINCE>;
 
 export const CHANGES_PAGE = s.struct({
+  /** For `type`, see `typeOfChange`; 0: the key was deleted. */
   changes: s.list(s.struct({ key: s.latin1, timestamp: s.timestamp, type: s.u8 })),
+  /** Flushes of the database; the first page has them all. */
   flushes: s.list(s.timestamp),
+  /** Empty after the last page. */
   next: POSITION,
 });
 

@@ -4,6 +4,7 @@
  * have changed (changed-records.ts).
  */
 import type { Slot, Timestamp } from '../../../base/ids.ts';
+import type { Infer } from '../../../base/schema.ts';
 import { slotOfKey, slotOfPrefix } from '../../../base/slots.ts';
 import { decodeRecordKey, keyPrefixRange, keyRange, slotOfRecord } from '../../../storage/data/keys.ts';
 import type { Budget, Version } from '../../../storage/data/mvcc-iterator.ts';
@@ -12,6 +13,7 @@ import type { RecordRange } from '../../../storage/data/types.ts';
 import type { Namespace } from '../../../values/value.ts';
 import { ChangedRecords, type ChangeLists } from '../changes/changed-records.ts';
 import { flushesOf } from '../partition-state.ts';
+import type { CHANGES_PAGE, ChangesSince } from './past-changes-codec.ts';
 import { flushesIn, type PastSource } from './past-source.ts';
 import { typeOfChange } from '../changes/committed-changes.ts';
 
@@ -21,37 +23,10 @@ export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 10
 const CHANGES_PER_KEY = 32;
 const NO_PAGE = new Uint8Array(0);
 
-/** Names one key, or all that begin with a text. One character per byte. */
-export interface KeyFilter {
-  readonly isPrefix: boolean;
-  readonly text: string;
-}
-
-export interface ChangesWanted {
-  readonly namespace: Namespace;
-  readonly filter: KeyFilter;
-  /** Changes committed after this timestamp … */
-  readonly after: Timestamp;
-  /** … and up to this one. Nothing else may be committed up to it. */
-  readonly upTo: Timestamp;
-  /** Where the page begins: `next` of the page before; empty: at the beginning. */
-  readonly start: Uint8Array;
-}
-
-export interface PastChange {
-  readonly key: string;
-  readonly timestamp: Timestamp;
-  /** See `typeOfChange`; 0: the key was deleted. */
-  readonly type: number;
-}
-
-export interface ChangesPage {
-  readonly changes: readonly PastChange[];
-  /** Flushes of the database; the first page has them all. */
-  readonly flushes: readonly Timestamp[];
-  /** Empty after the last page. */
-  readonly next: Uint8Array;
-}
+export type KeyFilter = ChangesSince['filter'];
+export type ChangesWanted = Omit<ChangesSince, 'database'> & { readonly namespace: Namespace };
+export type ChangesPage = Infer<typeof CHANGES_PAGE>;
+type PastChange = ChangesPage['changes'][number];
 
 /** Rejects with HistoryGone, or with 'DATA_DAMAGED'. */
 export async function readPastChanges(
