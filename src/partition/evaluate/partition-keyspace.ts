@@ -1,5 +1,4 @@
 /** The commands that concern all keys of a database, as far as these keys lie in the leader's partition. */
-import { SLOT_COUNT } from '../../base/ids.ts';
 import type { Databases, ExpiringKeys, Keyspace, ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import type { Namespace } from '../../values/value.ts';
 import { hasAllSlots } from '../records/slot-spans.ts';
@@ -48,8 +47,7 @@ export class PartitionKeyspace implements Keyspace, Databases {
 
   /** See View.beforeAllKeys. */
   mustHaveAllSlots(): void {
-    const { first, last } = this.#context.host.slots;
-    if (first !== 0 || last !== SLOT_COUNT - 1) throw new WrongPartition();
+    if (!hasAllSlots(this.#context.host.slots)) throw new WrongPartition();
     this.#parts.reads.related.noteAll();
   }
 

@@ -184,8 +184,7 @@ export class DetachedEvaluations implements JobHolder {
       this.#results.set(job, result);
       return waitTable.resume(job);
     }
-    keyspaceStats.hits += overlay.hits;
-    keyspaceStats.misses += overlay.misses;
+    keyspaceStats.count(overlay);
     waitTable.extendDeadline(job);
     waitTable.answer(job, isWrite ? refusal : reply);
   }

@@ -11,8 +11,9 @@
  * Invariant: a list has every such key that is stored, and perhaps keys that are not.
  */
 import { SLOT_COUNT, type Timestamp } from '../../base/ids.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import { boundsOfPrefix } from '../../storage/data/indexes/bounds.ts';
-import { type IndexEntry, type Indexes, type IndexQuery, PREFETCHES_MAX } from '../../storage/data/indexes/types.ts';
+import { type Indexes, type IndexQuery, PREFETCHES_MAX } from '../../storage/data/indexes/types.ts';
 import type { Namespace } from '../../values/value.ts';
 import { NAME_LISTS_BYTES_MAX, NAME_LISTS_MAX } from '../limits.ts';
 import { NAME_INDEX } from './index-table.ts';
@@ -102,7 +103,7 @@ export class IndexedNames {
     const deletedCount = list.deletedCount + page.deletionCount;
     if (deletedCount > Math.max(DELETED_MIN, DELETED_SHARE * list.names.length)) return null;
     if (entries.length === 0) return { ...list, revision, deletedCount };
-    const names = list.names.concat(entries.map(textOf));
+    const names = list.names.concat(entries.map(({ key }) => latin1Of(key)));
     return isTooMany(names) ? null : listOf(names, { revision, deletedCount });
   }
 
@@ -113,7 +114,7 @@ export class IndexedNames {
       const page = this.#indexes.read(NAME_INDEX, { ...query, start });
       if (page === null) return null;
       if (names.length + page.entries.length > LISTED_NAMES_MAX) break;
-      names = names.concat(page.entries.map(textOf));
+      names = names.concat(page.entries.map(({ key }) => latin1Of(key)));
       if (isTooMany(names)) break;
       if (page.next === null) return listOf(names, { revision: page.revision, deletedCount: 0 });
       start = page.next;
@@ -136,8 +137,4 @@ function isTooMany(names: readonly string[]): boolean {
 
 function bytesOf(names: readonly string[]): number {
   return names.reduce((sum, name) => sum + NAME_BYTES + name.length, 0);
-}
-
-function textOf({ key }: Pick<IndexEntry, 'key'>): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }

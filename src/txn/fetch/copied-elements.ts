@@ -3,7 +3,7 @@
  * point-in-time copy and sends the copy in pages (partition/evaluate/steps/collection-copies.ts), so no request there
  * is blocked. Long pages are decoded over several ticks of the event loop here.
  */
-import type { InSteps } from '../../base/in-steps.ts';
+import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { isPauseDue, sleep } from '../../base/pause.ts';
 import { whenSettled } from '../../base/when-settled.ts';
 import { copySpec } from '../../partition/evaluate/steps/collection-copies.ts';
@@ -16,9 +16,6 @@ import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { TransactionHost } from '../host.ts';
 import { answerOf, CONFLICT } from '../step-replies.ts';
-
-/** Number of elements that are processed between two chances to pause. */
-const ELEMENTS_PER_STEP = 500;
 
 /** Gives the elements to the attempt, and calls `goesOn` on progress. */
 type FetchCopy = (isIndexed: boolean, goesOn: () => void) => Promise<void>;
