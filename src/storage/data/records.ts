@@ -20,7 +20,7 @@
  * record is encoded only once in the cluster.
  */
 import { assert } from '../../base/assert.ts';
-import { type ByteWriter, getU32, putU32, putU64 } from '../../base/bytes.ts';
+import { getU32, putU32, putU64 } from '../../base/bytes.ts';
 import { crc32, crc32Between } from '../../base/checksum.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import { StoredDamage } from './damage.ts';
@@ -82,22 +82,6 @@ export function sealTombstone(key: Uint8Array, timestamp: Timestamp): Uint8Array
 /** True if a sealed version marks a deletion; the seal is not checked. */
 export function isTombstone(sealed: Uint8Array): boolean {
   return sealed[FLAGS_AT] === TOMBSTONE;
-}
-
-/** Starts a sealed record at the end of `writer`; write the payload next. Returns the position that `endSeal` needs. */
-export function beginSeal(writer: ByteWriter, timestamp: Timestamp): number {
-  const sealAt = writer.length;
-  writer.u32(0);
-  writer.u64(timestamp);
-  return sealAt;
-}
-
-/**
- * Completes a record: everything written since `beginSeal` is its payload. `key` may be a view into the same writer.
- */
-export function endSeal(writer: ByteWriter, sealAt: number, key: Uint8Array): void {
-  const covered = writer.finish().subarray(sealAt + 4);
-  writer.patchU32(sealAt, crc32(covered, crc32(key)));
 }
 
 /**

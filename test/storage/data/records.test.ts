@@ -3,12 +3,9 @@
  */
 import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
-import { ByteWriter } from '../../../src/base/bytes.ts';
 import { KahunaError } from '../../../src/base/errors.ts';
 import { encodeRecordKey } from '../../../src/storage/data/keys.ts';
 import {
-  beginSeal,
-  endSeal,
   openRecord,
   openVersion,
   SEAL_BYTES,
@@ -45,21 +42,6 @@ describe('data store: sealed records', () => {
         assert.equal(hex(opened.payload), hex(bytes));
         assert.equal(sealed.length, SEAL_BYTES + bytes.length);
         assert.equal(sealedTimestamp(sealed), t);
-      }),
-    );
-  });
-
-  it('are the same whether sealed alone or around a payload written in place', () => {
-    fc.assert(
-      fc.property(timestamp, payload, fc.uint8Array({ maxLength: 5 }), (t, bytes, before) => {
-        const wanted = hex(sealRecord(KEY, t, bytes));
-        const writer = new ByteWriter(0);
-        writer.bytes(before);
-        writer.bytes(KEY);
-        const sealAt = beginSeal(writer, t);
-        for (const byte of bytes) writer.u8(byte);
-        endSeal(writer, sealAt, writer.finish().subarray(before.length, sealAt));
-        assert.equal(hex(writer.finish().subarray(sealAt)), wanted);
       }),
     );
   });
