@@ -95,11 +95,14 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
     const core = makeCore(options, { applied, base: { index: 0, term: 0 }, entries: [], stored: undefined });
     return { applied, checkpoint: { index: 0, term: 0 }, core, earlier: [], damage: options.quarantine };
   }
-  const start = startOf(options, stored, first);
+  const lost = damageOf(options, stored);
   // A single replica cannot be rebuilt.
-  if (start.damage !== null && !options.hasOthers) damaged(options, start.damage);
-  const damage = options.quarantine ?? start.damage;
-  const applied = damage === null ? start.applied : atCheckpoint(stored, first);
+  if (lost !== null && !options.hasOthers) damaged(options, lost);
+  const damage = options.quarantine ?? lost;
+  // The state at the checkpoint is durable, whatever LevelDB holds.
+  const isDataComplete = damage === null && data.isSameBoot && inData !== undefined && inData.index > 0;
+  const start = isDataComplete ? inData : stored.checkpoint;
+  const applied = start.index === 0 ? { index: 0, term: 0, state: first } : appliedAt(start);
   if (applied.index < stored.compacted.index) {
     damaged(options, `its state is as of entry ${applied.index}, but the log starts after ${stored.compacted.index}`);
   }
@@ -115,67 +118,39 @@ export function hasTakenPart(stored: RecoveredGroup | undefined): boolean {
 }
 
 function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGroup {
-  const { index, term, state } = begun.checkpoint;
-  const applied = { index, term, state: decodePartitionState(state) };
+  const applied = appliedAt(begun.checkpoint);
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
   // Only a snapshot moves the checkpoint past that of the split partition, and replaying that partition has now
   // restored older records.
-  const damage =
-    index > SPLIT_OFF_AT.index && options.hasOthers ? 'a replay of its split has overwritten its snapshot' : null;
+  const isOverwritten = applied.index > SPLIT_OFF_AT.index && options.hasOthers;
+  const damage = isOverwritten ? 'a replay of its split has overwritten its snapshot' : null;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
 }
 
 function afterInstallation(options: OpenGroupOptions, installed: LogCheckpoint): StoredGroup {
-  const { index, term } = installed;
-  const applied = { index, term, state: decodePartitionState(installed.state) };
+  const applied = appliedAt(installed);
   const stored = options.raftLog.recovered.get(options.group);
   const core = makeCore(options, { applied, base: installed, entries: [], stored });
   return { applied, checkpoint: installed, core, earlier: [], damage: null };
 }
 
-/** The state at the checkpoint, which is durable whatever LevelDB holds. */
-function atCheckpoint({ checkpoint }: RecoveredGroup, first: PartitionState): Applied {
-  if (checkpoint.index === 0) return { index: 0, term: 0, state: first };
-  return { index: checkpoint.index, term: checkpoint.term, state: decodePartitionState(checkpoint.state) };
+function appliedAt({ index, term, state }: LogCheckpoint): Applied {
+  return { index, term, state: decodePartitionState(state) };
 }
 
 /**
- * `damage` is set if LevelDB lacks data that it must have. If the log lacks entries that LevelDB has, the process
- * exits, because a log cannot be rebuilt.
+ * Null unless LevelDB lacks data that it must have. If the log lacks entries that LevelDB has, the process exits,
+ * because a log cannot be rebuilt.
  */
-function startOf(
-  options: OpenGroupOptions,
-  stored: RecoveredGroup,
-  first: PartitionState,
-): { readonly applied: Applied; readonly damage: string | null } {
+function damageOf(options: OpenGroupOptions, { checkpoint, compacted, entries }: RecoveredGroup): string | null {
   const { data, group } = options;
-  const { checkpoint, compacted } = stored;
-  const inData = data.recovered.get(group);
-  const lastIndex = stored.entries.at(-1)?.index ?? compacted.index;
-  const start = atCheckpoint(stored, first);
-  const inDataIndex = inData?.index ?? 0;
-  if (!data.isSameBoot) {
-    const isLost = inDataIndex < checkpoint.index;
-    return {
-      applied: start,
-      damage: isLost ? `LevelDB has lost what was synced up to entry ${checkpoint.index}` : null,
-    };
-  }
-  if (inData === undefined || inDataIndex === 0) {
-    const damage = checkpoint.index > 0 ? 'its log has a checkpoint, but LevelDB is empty' : null;
-    return { applied: { index: 0, term: 0, state: first }, damage };
-  }
-  if (inDataIndex > lastIndex) damaged(options, `LevelDB is at entry ${inDataIndex}, its log ends at ${lastIndex}`);
-  if (inDataIndex < compacted.index) {
-    return {
-      applied: start,
-      damage: `LevelDB ends at entry ${inDataIndex}, but the log starts after ${compacted.index}`,
-    };
-  }
-  return {
-    applied: { index: inDataIndex, term: inData.term, state: decodePartitionState(inData.state) },
-    damage: null,
-  };
+  const index = data.recovered.get(group)?.index ?? 0;
+  const lastIndex = entries.at(-1)?.index ?? compacted.index;
+  if (!data.isSameBoot)
+    return index < checkpoint.index ? `LevelDB has lost what was synced up to entry ${checkpoint.index}` : null;
+  if (index === 0) return checkpoint.index > 0 ? 'its log has a checkpoint, but LevelDB is empty' : null;
+  if (index > lastIndex) damaged(options, `LevelDB is at entry ${index}, its log ends at ${lastIndex}`);
+  return index < compacted.index ? `LevelDB ends at entry ${index}, but the log starts after ${compacted.index}` : null;
 }
 
 /**
