@@ -12,7 +12,8 @@ import { slotToAsk } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { Call, Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
-import { askPartition, cursorOf, readScanPage } from './scan-pages.ts';
+import { askPartition } from './group-calls.ts';
+import { cursorOf, readScanPage } from './scan-pages.ts';
 
 type Join = Extract<AllKeys, { kind: 'joined' }>['join'];
 

@@ -28,7 +28,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { mustSucceed } from '../internal-replies.ts';
-import { WriteMark } from '../work.ts';
+import { type Call, type Work, WriteMark } from '../work.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, timestampSpec } from '../metadata/internal-specs.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';
@@ -66,20 +66,9 @@ export class GroupCalls {
 
   /** Resolves with the answer, which may be an error reply. */
   call(group: GroupId, command: DataCommand, args: readonly Buffer[], options: CallOptions = {}): Promise<Reply> {
-    return new Promise<Reply>((resolve) => {
-      this.#host.router.submitToGroup(group, {
-        call: { command, argv: [Buffer.from(command.name), ...args], database: options.database ?? 0 },
-        transaction: null,
-        isPart: true,
-        protocol: 3,
-        isNoTouch: true,
-        deadlineMs: options.deadlineMs ?? this.newDeadlineMs(),
-        mark: options.mark ?? new WriteMark(),
-        complete: (reply) => {
-          resolve(decodedReply(reply));
-        },
-      });
-    });
+    const { database = 0, deadlineMs = this.newDeadlineMs(), mark = new WriteMark() } = options;
+    const call = { command, argv: [Buffer.from(command.name), ...args], database };
+    return askPartition(group, call, { protocol: 3, isNoTouch: true, deadlineMs, mark }, this.#host);
   }
 
   /** Resolves with the answers of all partitions. Rejects with ReplyError if one answers with an error. */
@@ -154,6 +143,20 @@ export class GroupCalls {
   async historyFloor(): Promise<Timestamp> {
     return Math.max(...(await this.#each(floorSpec, [])).map(Number));
   }
+}
+
+/** Sends a call to one partition, in the order of the session that has the mark. */
+export function askPartition(
+  group: GroupId,
+  call: Call,
+  { protocol, isNoTouch, deadlineMs, mark }: Pick<Work, 'protocol' | 'isNoTouch' | 'deadlineMs' | 'mark'>,
+  { router }: Pick<GroupCallsHost, 'router'>,
+): Promise<Reply> {
+  return new Promise((resolve) => {
+    const complete = (reply: Reply): void => resolve(decodedReply(reply));
+    const work: Work = { call, transaction: null, isPart: true, protocol, isNoTouch, deadlineMs, mark, complete };
+    router.submitToGroup(group, work);
+  });
 }
 
 /** The most informative of several replies to SCRIPT KILL: a script was killed, or else one cannot be killed. */

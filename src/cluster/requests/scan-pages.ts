@@ -4,21 +4,19 @@
  * The partition that the cursor points into answers first. If it has no further keys and the page is not full, the next
  * one is asked, as if the client had sent the cursor. So a small database comes back in one call, as in Redis.
  */
-import type { GroupId } from '../../base/ids.ts';
 import { SCAN_COUNT_DEFAULT } from '../../commands/keys/scans.ts';
 import { cursorAtSlot, slotOfCursor, slotToAsk } from '../../partition/records/scanner.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { PartitionDescription } from '../status.ts';
 import type { LiveTopology } from '../topology.ts';
 import type { Call, Work } from '../work.ts';
-import { decodedReply } from './decoded-reply.ts';
+import { askPartition, type GroupCallsHost } from './group-calls.ts';
 
 /** Each partition takes a round trip, so a page ends after this many. */
 const PARTITIONS_PER_PAGE_MAX = 64;
 
-interface PagesHost {
+interface PagesHost extends Pick<GroupCallsHost, 'router'> {
   readonly topology: Pick<LiveTopology, 'groupOfSlot'>;
-  readonly router: { submitToGroup(group: GroupId, work: Work): void };
 }
 
 interface PageRequest {
@@ -39,12 +37,8 @@ export async function readScanPage(request: PageRequest, host: PagesHost): Promi
   let keys: readonly Reply[] = [];
   for (let askedCount = 1; ; askedCount++) {
     const group = host.topology.groupOfSlot(slotToAsk(cursor));
-    const reply = await askPartition(
-      group,
-      { command: call.command, database: call.database, argv },
-      request.work,
-      host,
-    );
+    const part = { command: call.command, database: call.database, argv };
+    const reply = await askPartition(group, part, request.work, host);
     // If a later partition fails, the client keeps its progress, and meets the error with its next call.
     if (!isPage(reply)) return askedCount === 1 ? reply : [String(cursor), keys];
     keys = keys.concat(reply[1]);
@@ -72,24 +66,6 @@ function within(cursor: bigint, partitions: PageRequest['partitions']): bigint |
   const next = partitions.find(({ lastSlot }) => slot <= lastSlot);
   if (next === undefined) return null;
   return slot < next.firstSlot ? cursorAtSlot(next.firstSlot) : cursor;
-}
-
-/** Sends a part of the work, in the order of its session. */
-export function askPartition(group: GroupId, call: Call, work: Work, { router }: PagesHost): Promise<Reply> {
-  const { protocol, isNoTouch, deadlineMs, mark } = work;
-  return new Promise((resolve) => {
-    const complete = (reply: Reply): void => resolve(decodedReply(reply));
-    router.submitToGroup(group, {
-      call,
-      transaction: null,
-      isPart: true,
-      protocol,
-      isNoTouch,
-      deadlineMs,
-      mark,
-      complete,
-    });
-  });
 }
 
 function isPage(reply: Reply): reply is readonly [next: Buffer | string, keys: readonly Reply[]] {
