@@ -5,7 +5,9 @@
  * A transition that is not allowed changes nothing and returns the reason; null means success. For the writer a refusal
  * is a bug of Kahuna (assertion); for the replay it is damage.
  */
+import { copyBytes } from '../../base/bytes.ts';
 import { FORGOTTEN, type LogIndex, type Term } from '../../base/ids.ts';
+import type { GroupSummary } from './records.ts';
 import type { LogCheckpoint, LogHardState } from './types.ts';
 
 const NO_BYTES = new Uint8Array(0);
@@ -34,16 +36,11 @@ export class GroupState {
   }
 
   /** The state in the head of a segment; its entries are in earlier segments. */
-  static from(summary: {
-    readonly hardState: LogHardState;
-    readonly checkpoint: LogCheckpoint;
-    readonly compacted: { readonly index: LogIndex; readonly term: Term };
-    readonly lastIndex: LogIndex;
-  }): GroupState {
+  static from(summary: GroupSummary, compacted: GroupState['compacted']): GroupState {
     const state = new GroupState();
     state.hardState = summary.hardState;
-    state.checkpoint = summary.checkpoint;
-    state.compacted = summary.compacted;
+    state.checkpoint = { ...summary.checkpoint, state: copyBytes(summary.checkpoint.state) };
+    state.compacted = compacted;
     state.lastIndex = summary.lastIndex;
     return state;
   }

@@ -80,7 +80,7 @@ async function openFiles(options: OpenRaftLogOptions, segmentBytes: number): Pro
   if (hasIdentity) {
     const recovered = await recoverLog(options, segments);
     const files = await mustWrite(directory, () => repair(options, recovered, segmentBytes));
-    const { salt, nextFlush, hash, states, segmentIsFull, torn, lastFileBytes } = recovered;
+    const { nextFlush, states, torn, lastFileBytes } = recovered;
     const position = recovered.segments.at(-1)?.usedBytes ?? 0;
     if (torn !== null)
       log.info('the last flush of the log was not finished and is cut off', {
@@ -89,18 +89,7 @@ async function openFiles(options: OpenRaftLogOptions, segmentBytes: number): Pro
         end: torn.end,
       });
     log.info('the log was opened', { directory, groups: states.size, segments: files.used.length, nextFlush });
-    const currentBytes = Math.min(segmentBytes, lastFileBytes);
-    return {
-      files,
-      salt,
-      nextFlush,
-      hash,
-      position,
-      currentBytes,
-      segmentIsFull,
-      states,
-      recovered: recovered.recovered,
-    };
+    return { ...recovered, files, position, currentBytes: Math.min(segmentBytes, lastFileBytes) };
   }
   await expectAbandonedCreation(options, segments);
   return mustWrite(directory, () => create(options, segments, segmentBytes));

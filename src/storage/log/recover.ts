@@ -34,18 +34,22 @@ export interface LogFiles {
   readonly identity: LogIdentity;
 }
 
-export interface RecoveredLog {
+/** The state of a log after its last complete flush. */
+export interface LogEnd {
   readonly salt: Uint8Array;
   readonly nextFlush: number;
   readonly hash: Uint8Array;
   readonly states: Map<GroupId, GroupState>;
   readonly recovered: Map<GroupId, RecoveredGroup>;
+  /** The next flush begins a new segment. */
+  readonly segmentIsFull: boolean;
+}
+
+export interface RecoveredLog extends LogEnd {
   /** Segments that hold flushes, oldest first, with their used bytes; the last one is the current one. */
   readonly segments: readonly { readonly number: number; readonly usedBytes: number }[];
   /** Bytes that the file of the last one takes. */
   readonly lastFileBytes: number;
-  /** The next flush begins a new segment. */
-  readonly segmentIsFull: boolean;
   /**
    * Bytes of the last flush (with the segment header, if it is the first of its segment), which must be written again.
    */

@@ -122,14 +122,8 @@ export class Replay {
         ? null
         : `state of group ${record.group} differs from what came before`;
     if (known !== undefined) return `group ${record.group} twice`;
-    const { hardState, checkpoint, lastIndex } = summary;
-    const state = GroupState.from({
-      hardState,
-      checkpoint: { ...checkpoint, state: copyBytes(checkpoint.state) },
-      compacted,
-      lastIndex,
-    });
-    this.#groups.set(record.group, { state, entries: [], firstIndex: lastIndex + 1 });
+    const state = GroupState.from(summary, compacted);
+    this.#groups.set(record.group, { state, entries: [], firstIndex: state.lastIndex + 1 });
     return null;
   }
 
@@ -188,11 +182,7 @@ function dropEntries(group: ReplayedGroup, upTo: LogIndex): void {
   group.firstIndex = upTo + 1;
 }
 
-function sameState(
-  known: GroupState | undefined,
-  compacted: { readonly index: LogIndex; readonly term: number },
-  summary: GroupSummary,
-): boolean {
+function sameState(known: GroupState | undefined, compacted: GroupState['compacted'], summary: GroupSummary): boolean {
   if (known === undefined) return false;
   const { hardState, checkpoint, lastIndex } = summary;
   return (

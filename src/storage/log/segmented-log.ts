@@ -13,43 +13,30 @@
 import { assert } from '../../base/assert.ts';
 import { copyBytes } from '../../base/bytes.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
-import type { Logger } from '../../base/log.ts';
-import type { Disk, ProcessControl } from '../../base/platform.ts';
+import type { ProcessControl } from '../../base/platform.ts';
 import { segmentName } from './damage.ts';
 import { CLUSTER_ID_BYTES_MAX, FLUSH_FLAGS, SECTOR_BYTES, type SegmentHeader } from './format.ts';
 import { GroupState, type Refusal } from './group-state.ts';
 import { LongFlushWriter } from './long-flush.ts';
-import { SegmentFiles, type SegmentFilesState } from './segments.ts';
+import type { LogEnd } from './recover.ts';
+import { SegmentFiles, type SegmentFilesOptions, type SegmentFilesState } from './segments.ts';
 import { StagingBuffer } from './staging.ts';
 import type { LogCheckpoint, LogEntry, LogHardState, LogIdentity, RaftLog, RecoveredGroup } from './types.ts';
 
-export interface SegmentedLogOptions {
-  readonly disk: Disk;
-  readonly directory: string;
+export interface SegmentedLogOptions extends Omit<SegmentFilesOptions, 'isBehind' | 'fail'> {
   readonly identity: LogIdentity;
   readonly process: ProcessControl;
-  readonly log: Logger;
-  readonly segmentBytes: number;
-  /** See SegmentFilesOptions. */
-  readonly nextSegmentBytes?: () => number;
   /** Entries of this size or more are written in chunks of this size, a multiple of the sector size. */
   readonly chunkBytes: number;
 }
 
 /** The position at which a log continues, after creation or recovery. */
-export interface LogPosition {
+export interface LogPosition extends LogEnd {
   readonly files: SegmentFilesState;
-  readonly salt: Uint8Array;
-  readonly nextFlush: number;
-  readonly hash: Uint8Array;
   /** Position of the next flush in the current segment. */
   readonly position: number;
   /** Bytes that are allocated for the current segment. */
   readonly currentBytes: number;
-  /** True if the next flush begins a new segment. */
-  readonly segmentIsFull: boolean;
-  readonly states: Map<GroupId, GroupState>;
-  readonly recovered: Map<GroupId, RecoveredGroup>;
 }
 
 export class SegmentedLog implements RaftLog {
