@@ -6,6 +6,7 @@ import { basename } from 'node:path/posix';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsClient } from 'aws4fetch';
 import { XMLParser } from 'fast-xml-parser';
+import { sha256 } from './manifest.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
 const ATTEMPTS_MAX = 6;
@@ -153,11 +154,7 @@ export class S3Target implements BackupTarget {
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join('&');
     // With the hash in the signature, the store refuses a body that was damaged on its way.
-    const headers: Record<string, string> = {
-      'x-amz-content-sha256': createHash('sha256')
-        .update(body ?? '')
-        .digest('hex'),
-    };
+    const headers: Record<string, string> = { 'x-amz-content-sha256': sha256(body ?? '') };
     // A bucket with Object Lock also requires a checksum header on every upload. Content-MD5 is the one that all stores
     // know; some refuse the newer x-amz-checksum-* headers.
     if (body !== undefined) headers['content-md5'] = createHash('md5').update(body).digest('base64');

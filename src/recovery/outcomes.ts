@@ -10,15 +10,13 @@ import { decode } from '../base/schema.ts';
 import type { DecodedEntry } from '../partition/records/entry-format.ts';
 import { isPartitionLock } from '../partition/records/key-locks.ts';
 import { DECISION, type Intent, INTENT } from '../partition/records/transaction-messages.ts';
-import { decodeRecordKey, isKeyRecord } from '../storage/data/keys.ts';
+import { decodeRecordKey, isKeyRecord, namespaceOfRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
 import { decodeKeyRecord } from '../values/codec.ts';
 import { NAMESPACE_COUNT, TRANSACTION_NAMESPACE } from '../values/value.ts';
 
 /** Keys that are kept of each transaction, so that an operator can recognise it. */
 export const KEYS_SHOWN = 5;
-/** In a record key (storage/data/keys.ts). */
-const NAMESPACE_AT = 2;
 
 export interface Commit {
   readonly timestamp: Timestamp;
@@ -41,7 +39,7 @@ export class LoggedOutcomes {
     let changed: Map<Timestamp, string[]> | undefined;
     const keysAt = (timestamp: Timestamp): readonly string[] => (changed ??= changedKeys(entry)).get(timestamp) ?? [];
     for (const { key, sealed, timestamp } of entry.records) {
-      if (key[NAMESPACE_AT] !== TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
+      if (namespaceOfRecord(key) !== TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
       const [, kind, name = ''] = /^\{\d+\}([pd])(.+)$/.exec(decodeRecordKey(key).key) ?? [];
       if (sealed === null) {
         if (kind === 'p') this.#resolved(name, { entry, timestamp, keysAt });
@@ -90,7 +88,7 @@ export class LoggedOutcomes {
 function changedKeys({ records }: DecodedEntry): Map<Timestamp, string[]> {
   const changed = new Map<Timestamp, string[]>();
   for (const { key, timestamp } of records) {
-    const namespace = key[NAMESPACE_AT] ?? 0;
+    const namespace = namespaceOfRecord(key);
     if (namespace === TRANSACTION_NAMESPACE || namespace >= NAMESPACE_COUNT || !isKeyRecord(key)) continue;
     const keys = changed.get(timestamp) ?? [];
     keys.push(decodeRecordKey(key).key);

@@ -7,6 +7,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { ConfState } from '../../raft/types.ts';
+import { isMajority } from '../topology.ts';
 
 export type Agreement =
   /** All replicas with a result agree. */
@@ -28,13 +29,9 @@ export function compareReplicas(
   if (opinions.size <= 1) return { kind: 'equal' };
   for (const opinion of opinions) {
     const holds = (node: NodeId): boolean => said.get(node) === opinion;
-    if (!hasMajority(members.voters, holds)) continue;
-    if (members.votersOutgoing.length > 0 && !hasMajority(members.votersOutgoing, holds)) continue;
+    if (!isMajority(members.voters, holds)) continue;
+    if (members.votersOutgoing.length > 0 && !isMajority(members.votersOutgoing, holds)) continue;
     return { kind: 'minority', nodes: [...said.keys()].filter((node) => !holds(node)).sort((a, b) => a - b) };
   }
   return { kind: 'undecided' };
-}
-
-function hasMajority(voters: readonly NodeId[], holds: (node: NodeId) => boolean): boolean {
-  return voters.filter(holds).length * 2 > voters.length;
 }

@@ -10,6 +10,7 @@
  * `isFull` limits the memory: the applier then waits for a sync before the next batch.
  */
 import type { Timestamp } from '../../base/ids.ts';
+import { latin1Of } from '../../base/latin1.ts';
 import type { StoreBatch } from './key-value-store.ts';
 
 /** Total size of keys and records above which a sync is due. */
@@ -37,14 +38,14 @@ export class ReplacedCopies {
 
   /** `sealed` must not be changed afterwards. */
   remember(recordKey: Uint8Array, copy: Copy): void {
-    this.#volatile.set(nameOf(recordKey), copy);
+    this.#volatile.set(latin1Of(recordKey), copy);
     this.#volatileBytes += copy.versionKey.length + copy.sealed.length + OVERHEAD_BYTES;
   }
 
   /** Adds the copy of a record that is changed again, if a power cut could still remove it. */
   addTo(batch: StoreBatch, recordKey: Uint8Array, floor: Timestamp): void {
     if (this.#volatile.size === 0 && this.#syncing.size === 0) return;
-    const name = nameOf(recordKey);
+    const name = latin1Of(recordKey);
     const copy = this.#volatile.get(name) ?? this.#syncing.get(name);
     if (copy !== undefined && copy.supersededAt > floor) batch.put(copy.versionKey, copy.sealed);
   }
@@ -65,8 +66,4 @@ export class ReplacedCopies {
     this.#syncing = new Map();
     this.#volatileBytes = 0;
   }
-}
-
-function nameOf(recordKey: Uint8Array): string {
-  return Buffer.from(recordKey.buffer, recordKey.byteOffset, recordKey.byteLength).toString('latin1');
 }

@@ -19,6 +19,7 @@
 import type { Timestamp } from '../../../base/ids.ts';
 import { assert } from '../../../base/assert.ts';
 import { copyBytes } from '../../../base/bytes.ts';
+import { latin1Of } from '../../../base/latin1.ts';
 import type { History } from '../history.ts';
 import { encodeHistoryStartKey, isKeyRecord, rangeOfKeyRecord } from '../keys.ts';
 import type { KeyValueStore, StoreBatch } from '../key-value-store.ts';
@@ -100,7 +101,7 @@ export class Trims {
       this.#isForgetful = true;
       return;
     }
-    const name = nameOf(recordKey);
+    const name = latin1Of(recordKey);
     // Setting a deleted key supersedes the tombstone, but that is not reported separately.
     const count = (this.#changes.get(name) ?? 0) + (byDeletion ? 2 : 1);
     if (count >= Math.max(CHANGES_MIN, this.#versionsMax / 2)) {
@@ -178,7 +179,7 @@ export class Trims {
       this.#isForgetful = true;
       return;
     }
-    const name = nameOf(key);
+    const name = latin1Of(key);
     const present = this.#queue.get(name);
     if (present !== undefined) present.start = Math.max(present.start, start);
     else if (this.#queue.size < this.#limits.queuedKeysMax) this.#queue.set(name, { key, start });
@@ -227,8 +228,4 @@ export class Trims {
 
 function mayBeRemembered(recordKey: Uint8Array): boolean {
   return recordKey.length <= REMEMBERED_KEY_BYTES_MAX;
-}
-
-function nameOf(recordKey: Uint8Array): string {
-  return Buffer.from(recordKey.buffer, recordKey.byteOffset, recordKey.byteLength).toString('latin1');
 }
