@@ -207,16 +207,19 @@ export class SharedText implements TextCatalog {
       const pieces = Array.from({ length: count }, (_, i) =>
         bytesOf(this.#reader.readKey(NAMESPACE, pieceName(name, i))?.value),
       );
-      this.#adopt(revision, Buffer.concat(pieces).toString('latin1'));
+      this.told(revision, Buffer.concat(pieces).toString('latin1'));
     } catch (error) {
       // The reader has reported it, and the data will be replaced.
       if (!(error instanceof ReplicaDamaged)) throw error;
     }
   }
 
-  /** Another node has sent a revision that was committed. */
+  /** Takes a revision that was committed, unless it is not newer. Another node may have sent it. */
   told(revision: number, text: string): void {
-    this.#adopt(revision, text);
+    if (revision <= this.#revision) return;
+    this.#revision = revision;
+    this.#text = text;
+    this.onChange();
   }
 
   async replace(revision: number, text: string): Promise<boolean> {
@@ -228,7 +231,7 @@ export class SharedText implements TextCatalog {
       await this.#refresh();
       return false;
     }
-    this.#adopt(revision + 1, text);
+    this.told(revision + 1, text);
     await this.#group.appliedEverywhere(index);
     return true;
   }
@@ -238,13 +241,6 @@ export class SharedText implements TextCatalog {
     mustSucceed(reply);
     assert(Array.isArray(reply), 'a shared text comes as a list');
     const [revision, ...pieces] = reply as readonly Reply[];
-    this.#adopt(Number(revision), pieces.map(textOf).join(''));
-  }
-
-  #adopt(revision: number, text: string): void {
-    if (revision <= this.#revision) return;
-    this.#revision = revision;
-    this.#text = text;
-    this.onChange();
+    this.told(Number(revision), pieces.map(textOf).join(''));
   }
 }

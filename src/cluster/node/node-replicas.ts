@@ -189,10 +189,6 @@ export class NodeReplicas {
     return isFirst && nodes.length > 1 && !hasOthers && !this.#options.raftLog.recovered.has(id);
   }
 
-  absorbs(group: GroupId): boolean {
-    return this.mergeIn.absorbs(group);
-  }
-
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
     const within = this.#placements()
       .filter((placement) => overlap(placement.slots, slots))

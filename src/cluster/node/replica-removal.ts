@@ -32,7 +32,7 @@ export interface RemovalEvents {
   /** Gives up the groups in these slots that have a log and wait for a split to be applied again, and returns them. */
   abandonWithin(slots: SlotSpan): readonly GroupId[];
   /** The records of a partition that was merged stay, as those of the new group. */
-  absorbs(group: GroupId): boolean;
+  readonly mergeIn: { absorbs(group: GroupId): boolean };
   /** The slots are free for other replicas. */
   openNew(): void;
 }
@@ -94,7 +94,7 @@ export class ReplicaRemoval {
     const { members, snapshotInstaller, engine } = this.#components;
     const { list } = this.#options.topology;
     const holders = holdersOf(list, group);
-    const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.absorbs(group);
+    const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.mergeIn.absorbs(group);
     // The list names neither the metadata group, nor one that has just been split off.
     if ((holders.length === 0 && !isLeftOver) || holders.includes(node)) return false;
     if (this.#isClosed || !members.isStored || snapshotInstaller.isReceiving(group)) return false;

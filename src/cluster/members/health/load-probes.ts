@@ -30,7 +30,7 @@ const SAMPLES_MIN = 3;
 /** Fewer requests between two reports, such as renewals beside a flood of transactions, make no partition busy. */
 const BUSY_REQUESTS_MIN = 32;
 
-interface LoadProbesParts {
+interface LoadProbesHost {
   readonly messenger: Messenger;
   readonly syncs: Pick<SyncTimer, 'last'>;
   readonly pace: Pacer;
@@ -41,23 +41,16 @@ interface LoadProbesParts {
 export class LoadProbes implements Load {
   batchCount = 1;
   readonly roundTripsMs = new Map<NodeId, number>();
-  readonly #routes: ReadonlyMap<GroupId, Route>;
-  readonly #messenger: Messenger;
-  readonly #syncs: Pick<SyncTimer, 'last'>;
-  readonly #pace: Pacer;
-  readonly #progress: LoadProbesParts['progress'];
+  readonly #host: LoadProbesHost;
   readonly #calls: PeerCalls<WithId>;
   readonly #syncTimes: SyncTime[] = [];
   readonly #samplesMs = new Map<NodeId, number[]>();
   #syncMs = 0;
   #probedMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ messenger, syncs, pace, routes, progress }: LoadProbesParts) {
-    this.#progress = progress;
-    this.#routes = routes;
-    this.#messenger = messenger;
-    this.#syncs = syncs;
-    this.#pace = pace;
+  constructor(host: LoadProbesHost) {
+    const { messenger, pace } = host;
+    this.#host = host;
     this.#calls = new PeerCalls(messenger, LOAD_ECHO);
     messenger.on(LOAD_PROBE, (from, { id, isBusy }) => {
       if (isBusy) pace.noteBusy();
@@ -73,7 +66,7 @@ export class LoadProbes implements Load {
   }
 
   get progressMs(): number {
-    return this.#progress.latestMs;
+    return this.#host.progress.latestMs;
   }
 
   get nearestMs(): number {
@@ -86,27 +79,27 @@ export class LoadProbes implements Load {
   }
 
   report(isBusy: boolean): void {
-    this.batchCount = takeBatchCount(this.#routes.values(), this.#messenger.connected);
-    if (isBusy) this.#pace.noteBusy();
+    this.batchCount = takeBatchCount(this.#host.routes.values(), this.#host.messenger.connected);
+    if (isBusy) this.#host.pace.noteBusy();
     this.#measure(isBusy);
   }
 
   #measure(isBusy: boolean): void {
-    const nowMs = this.#messenger.platform.clock.monotonicMs();
+    const nowMs = this.#host.messenger.platform.clock.monotonicMs();
     if (!isBusy && nowMs - this.#probedMs < PROBE_MS) return;
     this.#probedMs = nowMs;
-    addSample(this.#syncTimes, this.#syncs.last);
+    addSample(this.#syncTimes, this.#host.syncs.last);
     // Lower bounds include no queue, so a few of them prove that the disk has become slower.
     this.#syncMs = Math.max(
       minimumOf(this.#syncTimes.map(({ atMostMs }) => atMostMs)),
       minimumOf(this.#syncTimes.slice(-SAMPLES_MIN).map(({ atLeastMs }) => atLeastMs)),
     );
-    for (const node of this.#messenger.connected) this.#probe(node, isBusy);
+    for (const node of this.#host.messenger.connected) this.#probe(node, isBusy);
   }
 
   /** A new link is probed until it has enough samples, so that the first clients are not taken for an overload. */
   #probe(node: NodeId, isBusy: boolean): void {
-    const { clock } = this.#messenger.platform;
+    const { clock } = this.#host.messenger.platform;
     const sentMs = clock.monotonicMs();
     const samples = this.#samplesMs.get(node) ?? [];
     this.#samplesMs.set(node, samples);
