@@ -58,16 +58,34 @@ export type LoadLibrary = (code: string) => Library | ErrorReply;
 
 export type ClientPorts = Pick<SettingValues, 'bind' | 'port' | 'tls-port'>;
 
-export interface ServerContext {
+/** What the owner of the server provides, and the context holds unchanged. */
+export interface ServerInputs {
   readonly platform: Platform;
+  /** With its certificates loaded. */
   readonly tls: Tls;
   readonly settings: Settings;
+  readonly cluster: Cluster;
+  /** Answers the versions of the keys in argv[1…], which WATCH remembers. Not callable by clients. */
+  readonly watchVersions: DataCommand;
+  /** Checks a script before the catalogue takes it. */
+  readonly compileScript: CompileScript;
+  readonly loadLibrary: LoadLibrary;
+  /** The scripts and functions that run long on this node. */
+  readonly pausedScripts: ReadonlySet<RunningScript>;
+  readonly log: Logger;
+  /** Kahuna's own version. */
+  readonly version: string;
+  readonly facts: ProcessFacts;
+  /** Path of the configuration file, for CONFIG REWRITE; empty without one. */
+  readonly configPath: string;
+  /** SHUTDOWN was called; the owner of the process must exit. */
+  readonly onShutdown: (request: ShutdownRequest) => void;
+}
+
+export interface ServerContext extends ServerInputs {
   /** The settings that are read for each command or byte. */
   readonly live: LiveSettings;
-  readonly cluster: Cluster;
   readonly table: CommandTable;
-  /** The internal command that WATCH reads versions with. */
-  readonly watchVersions: DataCommand;
   readonly admission: Admission;
   readonly clientMemory: ClientMemory;
   readonly keptLeaseTotal: KeptLeaseTotal;
@@ -91,22 +109,12 @@ export interface ServerContext {
   readonly scriptDigests: ScriptDigests;
   readonly subscribers: SubscriberRegistry;
   readonly tracking: Tracking;
-  readonly compileScript: CompileScript;
-  readonly loadLibrary: LoadLibrary;
-  /** The scripts and functions that run long on this node. */
-  readonly pausedScripts: ReadonlySet<RunningScript>;
-  readonly facts: ProcessFacts;
   /** The highest use of memory that the housekeeping or a report has seen. */
   readonly memoryPeak: { bytes: number };
   /** The memory that the process had allocated when the server was built. */
   readonly startupBytes: number;
-  /** Path of the configuration file; empty without one. */
-  readonly configPath: string;
   /** CONFIG REWRITE; null without a configuration file. Rejects with an Error that contains the reason. */
   readonly rewriteConfiguration: (() => Promise<void>) | null;
-  readonly log: Logger;
-  /** Kahuna's own version. */
-  readonly version: string;
   /** The files of the console's page by name. */
   readonly consoleFiles: ReadonlyMap<string, string>;
   /** Monotonic and wall ms when the server was built. */
@@ -118,5 +126,4 @@ export interface ServerContext {
   readonly rolePort: () => number;
   /** Moves the listeners; rejects with KahunaError 'LISTEN', with nothing changed. */
   readonly listenOn: (wanted: ClientPorts) => Promise<void>;
-  readonly onShutdown: (request: ShutdownRequest) => void;
 }

@@ -1,11 +1,7 @@
 /**
  * Builds the server above the sockets: the part that clients see, over a Cluster that the caller has built.
  */
-import type { Logger } from '../base/log.ts';
-import type { Platform } from '../base/platform.ts';
-import type { Cluster } from '../cluster/api.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
-import type { RunningScript } from '../commands/framework/view.ts';
 import { eventBitsOf } from '../commands/framework/key-events.ts';
 import { ScriptDigests } from '../commands/scripts/script-digests.ts';
 import { rewriteConfigFile } from '../config/file.ts';
@@ -25,7 +21,7 @@ import { ClientMemory } from './clients/client-memory.ts';
 import { Clients } from './clients/clients.ts';
 import { CommandExecutor } from './command-executor.ts';
 import { CommandTable } from './command-table.ts';
-import type { CompileScript, LoadLibrary, ShutdownRequest } from './context.ts';
+import type { ServerInputs } from './context.ts';
 import { Dispatcher } from './dispatch.ts';
 import { CommandRecorder } from './observe/command-recorder.ts';
 import { RequestChecks } from './request-checks.ts';
@@ -37,7 +33,6 @@ import { ClientListener } from './listener.ts';
 import { LiveSettings } from './live-settings.ts';
 import { AdminService } from './observe/admin-http.ts';
 import { allocatedBytesOf } from './observe/process-info.ts';
-import type { ProcessFacts } from './observe/process-info.ts';
 import { LatencyMonitor } from './observe/latency.ts';
 import { Monitors } from './observe/monitor.ts';
 import { CommandLog } from './observe/command-log.ts';
@@ -52,39 +47,19 @@ import type { ServerComponents } from './server-components.ts';
 import { ClientDrain } from './session/client-drain.ts';
 import { runOf } from './session/session-command.ts';
 import { TickQueue } from './session/tick-queue.ts';
-import type { Tls } from './tls.ts';
 import { Tracking } from './tracking/tracking.ts';
 
-export interface ServerOptions {
-  readonly platform: Platform;
-  /** With its certificates loaded. */
-  readonly tls: Tls;
-  readonly settings: Settings;
+export interface ServerOptions extends ServerInputs {
   readonly settingsRecord: SettingsRecord;
-  readonly cluster: Cluster;
   readonly dataCommands: readonly DataCommand[];
-  /** Answers the versions of the keys in argv[1…], which WATCH remembers. Not callable by clients. */
-  readonly watchVersions: DataCommand;
-  /** Checks a script before the catalogue takes it. */
-  readonly compileScript: CompileScript;
-  readonly loadLibrary: LoadLibrary;
-  readonly pausedScripts: ReadonlySet<RunningScript>;
   /** Null = there is no audit log. */
   readonly auditOutput: AuditOutput | null;
   /** Null = the node stores no backups. */
   readonly backupRunner: BackupRunner | null;
   /** The files of the console's page by name; absent = the page is not served. */
   readonly consoleFiles?: ReadonlyMap<string, string> | undefined;
-  readonly log: Logger;
-  /** Kahuna's own version. */
-  readonly version: string;
-  readonly facts: ProcessFacts;
-  /** Path of the configuration file, for CONFIG REWRITE; empty without one. */
-  readonly configPath: string;
   /** The settings with which the node would start now. Needed with `configPath`. */
   readonly rereadSettings?: (() => Settings) | undefined;
-  /** SHUTDOWN was called; the owner of the process must exit. */
-  readonly onShutdown: (request: ShutdownRequest) => void;
 }
 
 export interface Server {
