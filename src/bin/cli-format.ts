@@ -13,6 +13,7 @@ import {
   Status,
   VerbatimReply,
 } from '../resp/reply.ts';
+import { escaped } from '../server/observe/escapes.ts';
 
 /** Commands that reply with text for people; RESP2 does not distinguish it from other strings. */
 const TEXTS: ReadonlySet<string> = new Set([
@@ -111,8 +112,8 @@ function flattened(reply: Reply): readonly Reply[] | null {
 }
 
 function scalar(reply: Reply): string {
-  if (typeof reply === 'string') return quote(reply);
-  if (reply instanceof Uint8Array) return quote(latin1Of(reply));
+  if (typeof reply === 'string') return `"${escaped(reply)}"`;
+  if (reply instanceof Uint8Array) return `"${escaped(latin1Of(reply))}"`;
   if (typeof reply === 'number' || typeof reply === 'bigint') return `(integer) ${reply}`;
   if (typeof reply === 'boolean') return reply ? '(true)' : '(false)';
   if (reply === null || reply instanceof NullArray) return '(nil)';
@@ -129,24 +130,4 @@ function rawScalar(reply: Reply): string {
   if (reply instanceof BigNumberReply) return reply.digits;
   if (reply instanceof EncodedReply) return latin1Of(reply.bytes);
   return typeof reply === 'object' ? '' : String(reply);
-}
-
-const ESCAPES: Readonly<Record<string, string>> = {
-  '"': '\\"',
-  '\\': '\\\\',
-  '\n': '\\n',
-  '\r': '\\r',
-  '\t': '\\t',
-  '\x07': '\\a',
-  '\b': '\\b',
-};
-
-function quote(text: string): string {
-  let quoted = '';
-  for (const character of text) {
-    const code = character.charCodeAt(0);
-    quoted +=
-      ESCAPES[character] ?? (code >= 0x20 && code <= 0x7e ? character : `\\x${code.toString(16).padStart(2, '0')}`);
-  }
-  return `"${quoted}"`;
 }

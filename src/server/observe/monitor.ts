@@ -7,6 +7,7 @@ import { Status } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import { MONITOR_LINE_BYTES_MAX } from '../limits.ts';
 import type { Session } from '../session/session.ts';
+import { escaped } from './escapes.ts';
 
 export class Monitors {
   readonly #sessions = new Set<Session>();
@@ -62,24 +63,7 @@ export function monitorLine(
   return line;
 }
 
-const ESCAPES: Readonly<Record<number, string>> = {
-  0x22: '\\"',
-  0x5c: '\\\\',
-  0x0a: '\\n',
-  0x0d: '\\r',
-  0x09: '\\t',
-  0x07: '\\a',
-  0x08: '\\b',
-};
-
-/** As sdscatrepr: printable ASCII stays, the rest is escaped. */
 function quoted(bytes: Buffer, bytesMax: number): string {
-  let text = '"';
-  for (const byte of bytes.subarray(0, bytesMax)) {
-    const escape = ESCAPES[byte];
-    if (escape !== undefined) text += escape;
-    else if (byte >= 0x20 && byte <= 0x7e) text += String.fromCharCode(byte);
-    else text += `\\x${byte.toString(16).padStart(2, '0')}`;
-  }
-  return bytes.length > bytesMax ? `${text}... (${bytes.length - bytesMax} more bytes)"` : `${text}"`;
+  const text = escaped(bytes.toString('latin1', 0, bytesMax));
+  return bytes.length > bytesMax ? `"${text}... (${bytes.length - bytesMax} more bytes)"` : `"${text}"`;
 }
