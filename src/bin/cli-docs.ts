@@ -1,5 +1,6 @@
 /** Uses COMMAND DOCS for help and completion: usage and summary of a command, and the words for TAB. */
-import { itemsOf, MapReply, type Reply } from '../resp/reply.ts';
+import { itemsOf, type Reply } from '../resp/reply.ts';
+import { fieldsOf } from '../server/console/cells.ts';
 import { formatRaw } from './cli-format.ts';
 
 type Fields = ReadonlyMap<string, Reply>;
@@ -100,15 +101,6 @@ function usageOfArgument(argument: Reply): string {
   const one = [token, content].filter(Boolean).join(' ');
   const all = flags.includes('multiple') ? `${one} [${one} ...]` : one;
   return isOptional ? `[${all}]` : all;
-}
-
-/** Reads a RESP3 map, or a flattened one. */
-export function fieldsOf(reply: Reply): Fields {
-  if (reply instanceof MapReply) return new Map(reply.entries.map(([name, value]) => [rawText(name), value]));
-  const flat = itemsOf(reply);
-  const fields = new Map<string, Reply>();
-  for (let i = 0; i + 1 < flat.length; i += 2) fields.set(rawText(flat[i] ?? null), flat[i + 1] ?? null);
-  return fields;
 }
 
 /** The text in one line. */

@@ -8,8 +8,8 @@
 import { rethrowIfBug } from '../base/assert.ts';
 import type { CommandClient } from '../node/command-client.ts';
 import { ErrorReply, itemsOf, type Reply } from '../resp/reply.ts';
+import { fieldsOf } from '../server/console/cells.ts';
 import { CONNECT_TIMEOUT_MS, LoginRefused } from './cli-connection.ts';
-import { fieldsOf } from './cli-docs.ts';
 import type { HostAndPort } from './tools/arguments.ts';
 import { addressOf } from './tools/survey.ts';
 import { cell } from './tools/tables.ts';

@@ -1,11 +1,12 @@
 /** `doctor`: collects facts from all nodes, and prints what the checks make of them. It changes nothing. */
 import type { Command } from 'commander';
 import { itemsOf } from '../../resp/reply.ts';
+import { fieldsOf } from '../../server/console/cells.ts';
 import { diagnose, type Finding } from '../../server/health/checks.ts';
 import { diskOf, type NodeFacts } from '../../server/health/node-facts.ts';
 import { splitFromReply } from '../../server/health/postponed-splits.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
-import { fieldsOf, rawText } from '../cli-docs.ts';
+import { rawText } from '../cli-docs.ts';
 import type { ToolContext } from './context.ts';
 import { addSurveyTool, type Caller, readInfo, type SurveyFlags, survey } from './survey.ts';
 import { cell, mapOf, rowOf, rowsOf } from './tables.ts';
