@@ -6,7 +6,7 @@
  * Lines have one character per byte, because Redis's quoting rules are about bytes (\xHH), and comments may be in any
  * encoding.
  */
-import { rethrowIfBug } from '../base/assert.ts';
+import { isUtf8 } from 'node:buffer';
 import { SettingError } from './live.ts';
 
 /** Reads a whole file; throws an Error with the reason if it cannot. */
@@ -36,10 +36,6 @@ export const trimBytes = (line: string): string => line.replace(/^[ \t\r\v\f]+|[
 
 /** Decodes UTF-8 from a string with one character per byte; null if it is invalid. */
 export function decodeUtf8(bytes: string): string | null {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(Buffer.from(bytes, 'latin1'));
-  } catch (error) {
-    rethrowIfBug(error);
-    return null;
-  }
+  const buffer = Buffer.from(bytes, 'latin1');
+  return isUtf8(buffer) ? buffer.toString('utf8') : null;
 }

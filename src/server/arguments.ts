@@ -11,10 +11,7 @@ import {
   TIMEOUT_OUT_OF_RANGE,
 } from '../resp/errors.ts';
 import type { ErrorReply } from '../resp/reply.ts';
-import { EPHEMERAL_DATABASE } from '../values/value.ts';
-
-/** Durable databases of SELECT: 0 to 15. */
-export const DATABASES = 16;
+import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../values/value.ts';
 
 const INT64_MAX = 9_223_372_036_854_775_807n;
 
@@ -50,7 +47,7 @@ export function mustIntegerAt(argv: readonly Buffer[], index: number, error: Err
 export function selectedDatabase(argv: readonly Buffer[]): number | undefined {
   const database = maybeInteger(textAt(argv, 1));
   if (database === EPHEMERAL_DATABASE) return database;
-  return database !== undefined && database >= 0 && database < DATABASES ? database : undefined;
+  return database !== undefined && database >= 0 && database < DATABASE_COUNT ? database : undefined;
 }
 
 export function mustDatabase(argv: readonly Buffer[]): number {

@@ -8,8 +8,8 @@ import { after, integer, many, oneOf, optional, text, token } from '../../comman
 import type { ArgSpec } from '../../commands/framework/spec.ts';
 import { cString, fail, SYNTAX_ERROR } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import { DATABASES, maybeInteger, textAt, upperAt } from '../arguments.ts';
+import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';
+import { maybeInteger, textAt, upperAt } from '../arguments.ts';
 import { isClientOf } from './client-ids.ts';
 import { flagsOf } from './client-line.ts';
 import type { ServerContext } from '../context.ts';
@@ -28,8 +28,8 @@ function filterNotPositive(filter: string): ErrorReply {
   return new ErrorReply(`ERR ${filter} should be greater than 0`);
 }
 
-function filterDatabaseRange(filter: string, last: number): ErrorReply {
-  return new ErrorReply(`ERR ${filter} number should be between 0 and ${last}`);
+function filterDatabaseRange(filter: string): ErrorReply {
+  return new ErrorReply(`ERR ${filter} number should be between 0 and ${DATABASE_COUNT - 1}`);
 }
 
 function unknownFilterLetters(what: 'flags' | 'capa', filter: string, letters: string): ErrorReply {
@@ -137,8 +137,8 @@ const FILTERS: ReadonlyMap<string, Filter> = new Map(
       hasOpposite: true,
       read: (operand, { keyword }) => {
         const database = maybeInteger(operand) ?? fail(filterNotAnInteger(keyword));
-        const exists = (database >= 0 && database < DATABASES) || database === EPHEMERAL_DATABASE;
-        return exists ? (client) => client.database === database : fail(filterDatabaseRange(keyword, DATABASES - 1));
+        const exists = (database >= 0 && database < DATABASE_COUNT) || database === EPHEMERAL_DATABASE;
+        return exists ? (client) => client.database === database : fail(filterDatabaseRange(keyword));
       },
     },
     FLAGS: byLetters('flags', FLAG_LETTERS, flagsOf),

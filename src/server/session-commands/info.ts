@@ -3,7 +3,8 @@ import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import { VerbatimReply } from '../../resp/reply.ts';
 import type { Reply } from '../../resp/reply.ts';
-import { DATABASES, textAt } from '../arguments.ts';
+import { DATABASE_COUNT } from '../../values/value.ts';
+import { textAt } from '../arguments.ts';
 import { isClusterMode } from '../mode.ts';
 import { INFO_SECTIONS, type InfoAsked } from '../observe/info-sections.ts';
 import { partitionsFor } from '../own-slots.ts';
@@ -50,7 +51,7 @@ function chosenSections(argv: readonly Buffer[]): ReadonlySet<string> {
 
 /** A partition without a leader must not delay INFO: databases that are not counted in this time are left out. Milliseconds. */
 const KEYSPACE_TIMEOUT_MS = 500;
-const databases = Array.from({ length: DATABASES }, (_, database) => database);
+const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => database);
 
 async function countKeys(
   session: Session,

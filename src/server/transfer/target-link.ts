@@ -3,6 +3,7 @@
  * the target has made no progress for the timeout, or sends anything else. Failures are thrown as ReplyError.
  */
 import type { Connection, ListenOptions, Network, TimerHandle, Timers } from '../../base/platform.ts';
+import { encodeReply } from '../../resp/encode.ts';
 import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
 import { TARGET_NOT_READABLE, TARGET_NOT_WRITABLE, TARGET_UNREACHABLE } from './errors.ts';
@@ -19,7 +20,6 @@ export interface LinkOptions extends ListenOptions {
 const PIECE_BYTES = 256 * 1024;
 const LINE_BYTES_MAX = 4096;
 const ABANDON_CHECK_MS = 1000;
-const LINE_END = Buffer.from('\r\n');
 
 export class TargetLink {
   /** The replies so far, in the order of the requests: null for OK, and otherwise the text of the error. */
@@ -55,12 +55,7 @@ export class TargetLink {
 
   /** Resolves when the network has taken nearly all of the request. */
   async send(words: readonly (Uint8Array | string)[]): Promise<void> {
-    const parts = words.flatMap((word) => [
-      Buffer.from(`$${word.length}\r\n`),
-      typeof word === 'string' ? Buffer.from(word, 'latin1') : word,
-      LINE_END,
-    ]);
-    const request = Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...parts]);
+    const request = encodeReply(words, 2);
     this.#sentCount++;
     for (let at = 0; at < request.length; at += PIECE_BYTES) {
       await this.#until(
