@@ -194,27 +194,22 @@ interface TextOptions {
   readonly max?: number;
 }
 
+/** Those of ASCII: below the space, and DEL. */
+const CONTROL_CHARACTER = /[^ -~\x80-\uffff]/;
+
 /** One line of text. Control characters are refused, so that no value can add a line to a file or a log. */
 export function text(options: TextOptions = {}): ValueKind<string> {
   const max = options.max ?? 1024;
   return {
     description: options.description ?? 'text',
     read: (value) => {
-      if (hasControlCharacter(value)) throw new InvalidValue('argument must not contain control characters');
+      if (CONTROL_CHARACTER.test(value)) throw new InvalidValue('argument must not contain control characters');
       if (value.length > max) throw new InvalidValue(`argument must have at most ${max} characters`);
       if (options.pattern?.test(value) === false) throw new InvalidValue(options.reason ?? 'argument is malformed');
       return value;
     },
     write: (value) => value,
   };
-}
-
-function hasControlCharacter(value: string): boolean {
-  for (let i = 0; i < value.length; i++) {
-    const code = value.charCodeAt(i);
-    if (code < 32 || code === 127) return true;
-  }
-  return false;
 }
 
 const PATTERNS_MAX = 64;
