@@ -42,7 +42,6 @@ export class CommandExecutor {
 
   /** `gate` has the reasons for which the request has left the fast path. */
   execute(session: Session, entry: CommandEntry, argv: readonly Buffer[], gate: number): void {
-    session.commandCount++;
     if (entry.data === null) {
       this.#runSession(session, entry, argv);
     } else if ((entry.bits & SPECIAL_DATA) === 0 && (gate & ENTRY.lease) === 0) {
@@ -59,7 +58,6 @@ export class CommandExecutor {
 
   /** Runs a data command inside KAHUNA.TX. */
   executeInTransaction(session: Session, entry: CommandEntry, argv: readonly Buffer[]): void {
-    session.commandCount++;
     this.#await(session, entry, argv, this.#runInTransaction(session, entry, argv));
   }
 

@@ -207,7 +207,6 @@ export class ClientListener {
         logInAtStart(session);
       }
     } catch (error) {
-      stats.acceptFailures++;
       log.error('a client could not be accepted', { address: connection.remoteAddress, error: messageOf(error) });
       connection.destroy();
     }

@@ -59,9 +59,9 @@ describe('the listener', () => {
       assert.ok(!isLoopback(address), address);
   });
 
-  it('counts a failed accept and goes on', async () => {
+  it('closes the connection of a failed accept and goes on', async () => {
     const world = await createWorld();
-    const { clients, stats } = world.server.context;
+    const { clients } = world.server.context;
     const open = clients.open.bind(clients);
     clients.open = () => {
       throw new Error('no memory');
@@ -69,7 +69,6 @@ describe('the listener', () => {
     const failed = await world.connect();
     await world.time.settle();
     assert.ok(failed.isClosed);
-    assert.equal(stats.acceptFailures, 1);
     clients.open = open;
     assert.equal(plain(await (await world.connect()).call('PING')), 'PONG');
   });

@@ -62,13 +62,7 @@ export interface RuleContext {
 const RULES_MAX = 1_000;
 
 /** Why a rule is refused, in Redis's words. */
-export class RuleError extends Error {
-  /** The bare reason, without the prefix of the message: see `changedRules`. */
-  constructor(reason: string) {
-    super(reason);
-    this.name = 'RuleError';
-  }
-}
+export class RuleError extends Error {}
 
 const UNKNOWN_NAME = 'Unknown command or category name in ACL';
 const SYNTAX = 'Syntax error';

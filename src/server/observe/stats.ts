@@ -96,8 +96,6 @@ export class ServerStats {
   commandsProcessed = 0;
   connectionsReceived = 0;
   connectionsRejected = 0;
-  /** Connections that were refused, by protected mode and by maxclients together, and failed accepts. */
-  acceptFailures = 0;
   inputBytes = 0;
   outputBytes = 0;
   errorReplies = 0;

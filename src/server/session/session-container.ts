@@ -4,7 +4,6 @@ import type { CommandDefinition, CommandSpec } from '../../commands/framework/sp
 import type { OwnCommand } from '../command-entry.ts';
 
 export type ContainerSpec = Omit<CommandDefinition, 'args' | 'flags' | 'complexity'> & {
-  readonly flags?: CommandDefinition['flags'];
   /** What holds for each of its subcommands. */
   readonly shared?: Omit<OwnCommand, keyof CommandSpec>;
 };
@@ -15,7 +14,7 @@ export function sessionContainer(definition: ContainerSpec, subcommands: readonl
     arity: -2,
     groupCategory: null,
     ...definition,
-    flags: definition.flags ?? [],
+    flags: [],
     args: [],
     complexity: 'That of the subcommand.',
   });

@@ -58,7 +58,6 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** Monotonic ms of the last bytes received. */
   lastActiveMs: number;
   lastEntry: CommandEntry | null = null;
-  commandCount = 0;
   isMarked = false;
   /** Null unless it is logged in as a user with limits; `updateAllowance` sets it. */
   allowance: Allowance | null = null;
