@@ -185,9 +185,7 @@ function buildComponents(
     clients.usersChanged(users);
     usersFile.usersChanged();
   };
-  settings.onChange('requirepass', () => {
-    users.passwordChanged();
-  });
+  settings.onChange('requirepass', () => users.refresh());
   const live = new LiveSettings(settings, facts.totalMemoryBytes);
   const latency = new LatencyMonitor();
   const tickQueue = new TickQueue(platform.timers);

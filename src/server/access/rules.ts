@@ -309,21 +309,17 @@ function withCommand(commands: readonly string[], sign: '+' | '-', name: string)
 // Canonical form
 
 /** The rules as ACL LIST shows them; `changedRules` parses them back into the same rules. */
-export function describeRules({ isOn, isOpen, isSanitized, passwords, selectors }: UserRules): string {
-  const [own, ...others] = selectors;
+export function describeRules(rules: UserRules): string {
+  const [own, ...others] = rules.selectors;
   return [
-    ...flagsOf({ isOn, isOpen, isSanitized }),
-    ...passwords.map((digest) => `#${digest}`),
+    ...flagsOf(rules),
+    ...rules.passwords.map((digest) => `#${digest}`),
     describeSelector(own),
     ...others.map((selector) => `(${describeSelector(selector)})`),
   ].join(' ');
 }
 
-export function flagsOf({
-  isOn,
-  isOpen,
-  isSanitized,
-}: Pick<UserRules, 'isOn' | 'isOpen' | 'isSanitized'>): readonly string[] {
+export function flagsOf({ isOn, isOpen, isSanitized }: UserRules): readonly string[] {
   const payload = isSanitized ? 'sanitize-payload' : 'skip-sanitize-payload';
   return [isOn ? 'on' : 'off', ...(isOpen ? ['nopass'] : []), payload];
 }

@@ -98,10 +98,7 @@ export class Users {
     };
     this.#default = this.#firstDefault();
     this.#read();
-    options.catalog.onChange = () => {
-      this.#read();
-      this.onChange();
-    };
+    options.catalog.onChange = () => this.refresh();
   }
 
   get default(): User {
@@ -116,8 +113,8 @@ export class Users {
     return [...this.#users.values()];
   }
 
-  /** The setting `requirepass` has changed. */
-  passwordChanged(): void {
+  /** Call it when something that the users follow from has changed, such as the setting `requirepass`. */
+  refresh(): void {
     this.#read();
     this.onChange();
   }
@@ -149,10 +146,12 @@ export class Users {
   }
 
   #withPassword({ name, rules }: User, password: string): User {
-    return new User(
-      { name, rules: { ...rules, ...passwordRules(password) }, isFromSetting: false },
-      this.#options.table,
-    );
+    return this.#userWith(name, { ...rules, ...passwordRules(password) });
+  }
+
+  /** A user whose passwords are those of its rules. */
+  #userWith(name: string, rules: UserRules): User {
+    return new User({ name, rules, isFromSetting: false }, this.#options.table);
   }
 
   /** ACL LOAD. The user `default` gets its initial rules if it is not among them. Rejects with ReplyError. */
@@ -172,8 +171,7 @@ export class Users {
   begin(first: ReadonlyMap<string, UserRules>, edits: UserEdits | null): void {
     this.#first = first;
     this.#edits = edits;
-    this.#read();
-    this.onChange();
+    this.refresh();
   }
 
   /** Gives the cluster the edits, or the first users if it still has none. Rejects with ReplyError. */
@@ -183,9 +181,7 @@ export class Users {
   }
 
   #usersOf(rules: ReadonlyMap<string, UserRules>): readonly User[] {
-    const named = [...rules].map(
-      ([name, one]) => new User({ name, rules: one, isFromSetting: false }, this.#options.table),
-    );
+    const named = [...rules].map(([name, one]) => this.#userWith(name, one));
     return rules.has(DEFAULT_USER) ? named : [...named, this.#firstDefault()];
   }
 
@@ -233,7 +229,7 @@ export class Users {
     if (this.areNew) for (const user of this.#usersOf(this.#first)) users.set(user.name, user);
     for (const [name, rules] of this.#edits?.users ?? []) {
       if (rules === null) users.delete(name);
-      else users.set(name, new User({ name, rules, isFromSetting: false }, this.#options.table));
+      else users.set(name, this.#userWith(name, rules));
     }
     this.#default = users.get(DEFAULT_USER) ?? this.#firstDefault();
     if (this.#edits?.hasNewPassword === true && !this.#default.isFromSetting)
