@@ -18,7 +18,7 @@ async function startSending(options = {}) {
 }
 
 function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(), bytes = 100, ...options }) {
-  const { confState = LEARNER, others = [], followsSnapshot = false } = options;
+  const { confState = LEARNER, others = [], followsSnapshot = false, appliedIndex = 1, stage = {} } = options;
   const follower = new Progress(2, 1, { inflightBytesMax: 1_000 });
   follower.becomeSnapshot(1);
   const files = new Map();
@@ -30,7 +30,7 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     termAt: (index) => index,
     entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(bytes) }),
   };
-  const sizes = { keepBytes: 2 * bytes, configuredBytes: 2 * bytes };
+  const sizes = { keepBytes: 2 * bytes, configuredBytes: 2 * appliedIndex * bytes };
   const window = { isLong: true, ...sizes, requestWindowMs: 1, keptInBacklog: new Map() };
   const host = {
     platform: { clock: time, timers: time },
@@ -41,8 +41,8 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
       flush: ignore,
       isBusy: () => time.monotonicMs() < sending.sentMs + 50,
     },
-    stage: { addFile: files.set.bind(files), readFile: files.get.bind(files) },
-    replica: { node: 1, group: 1, appliedIndex: 1, core, window, data: { sizeOf: () => 0 } },
+    stage: { addFile: files.set.bind(files), readFile: files.get.bind(files), ...stage },
+    replica: { node: 1, group: 1, appliedIndex, core, window, data: { sizeOf: () => appliedIndex * bytes } },
     isRemoved: () => false,
     flow: { admitsBacklog: () => true },
     disks: { hasSpace: () => true },
@@ -50,9 +50,37 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     sharedWindow,
   };
   const backlog = new Backlog(host, { to: 2, index: 0, term: followsSnapshot ? 1 : null });
+  Object.assign(sending, { backlog, window });
   void (followsSnapshot ? backlog.send() : backlog.sendOnReturn()).then(() => (sending.isOver = true));
   return sending;
 }
+
+describe('a backlog writes several files at a time', () => {
+  const startWriting = (stage) => keepEntry({ bytes: 1024 * 1024, appliedIndex: 8, stage });
+
+  it('so that slow syncs do not limit it to one file each', async () => {
+    const ends = [];
+    const { time, window } = startWriting({ addFile: () => new Promise((end) => ends.push(end)) });
+    await time.pass(200);
+    assert.equal(ends.length, 4);
+    for (const end of ends.slice(1)) end();
+    await time.pass(1);
+    assert.equal(window.keptInBacklog.get(2), 0);
+    ends[0]();
+    await time.pass(1);
+    assert.equal(window.keptInBacklog.get(2), 4);
+  });
+
+  it('and removes them all if one of them fails', async () => {
+    const names = new Set();
+    const addFile = async (name) => (name.endsWith('-2') ? assert.fail('the disk is full') : names.add(name));
+    const sending = startWriting({ addFile, removeFile: (name) => names.delete(name) });
+    await sending.time.until(() => sending.isOver);
+    assert.equal(names.size, 3);
+    await sending.backlog.close();
+    assert.equal(names.size, 0);
+  });
+});
 
 describe('a backlog gives way to a snapshot', () => {
   it('as soon as the follower proves to be new', async () => {
@@ -114,9 +142,32 @@ describe('a backlog whose follower has not acknowledged that of another group', 
     assert.ok(second.sentMs > 0);
   });
 
+  it('does not wait while the third voter has lost its disk', async () => {
+    const third = new Progress(3, 1, { inflightBytesMax: 1_000 });
+    third.forget(77, 2);
+    third.isRecentlyActive = true;
+    const { second } = await startBoth({ confState: { voters: [1, 2, 3], learners: [] }, others: [third] });
+    assert.ok(second.sentMs > 0);
+  });
+
+  it('waits if its own follower has lost its disk, and so cannot restore the majority', async () => {
+    const sharedWindow = new BacklogWindow();
+    sharedWindow.tryTake({ unacknowledgedBytes: UNACKNOWLEDGED_BYTES_MAX }, null);
+    const sending = keepEntry({ sharedWindow, followsSnapshot: true, confState: { voters: [1, 2], learners: [] } });
+    sending.follower.amnesia = 77;
+    await sending.time.pass(900);
+    assert.equal(sending.sentMs, -Infinity);
+  });
+
+  it('waits at twice the bound even if it is urgent', () => {
+    const window = new BacklogWindow();
+    window.tryTake({ unacknowledgedBytes: 2 * UNACKNOWLEDGED_BYTES_MAX }, null);
+    assert.ok(!window.tryTake({ unacknowledgedBytes: 0 }, { bytes: 1, isUrgent: true }));
+  });
+
   it('ends if the node fails meanwhile, so that other snapshots can begin', async () => {
     const sharedWindow = new BacklogWindow();
-    sharedWindow.grants({ unacknowledgedBytes: UNACKNOWLEDGED_BYTES_MAX }, null);
+    sharedWindow.tryTake({ unacknowledgedBytes: UNACKNOWLEDGED_BYTES_MAX }, null);
     const sending = keepEntry({ sharedWindow, followsSnapshot: true });
     await sending.time.pass(20_000);
     assert.ok(!sending.isOver);
@@ -128,11 +179,11 @@ describe('a backlog whose follower has not acknowledged that of another group', 
   it('passes a waiting one only if there is room for both', () => {
     const window = new BacklogWindow();
     const [first, second, third] = [UNACKNOWLEDGED_BYTES_MAX, 0, 0].map((bytes) => ({ unacknowledgedBytes: bytes }));
-    window.grants(first, null);
-    assert.ok(!window.grants(second, { bytes: 1, isUrgent: false }));
+    window.tryTake(first, null);
+    assert.ok(!window.tryTake(second, { bytes: 1, isUrgent: false }));
     first.unacknowledgedBytes--;
-    assert.ok(!window.grants(third, { bytes: 1, isUrgent: false }));
+    assert.ok(!window.tryTake(third, { bytes: 1, isUrgent: false }));
     first.unacknowledgedBytes = 0;
-    assert.ok(window.grants(third, { bytes: 1, isUrgent: false }));
+    assert.ok(window.tryTake(third, { bytes: 1, isUrgent: false }));
   });
 });

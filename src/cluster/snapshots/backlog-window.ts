@@ -1,10 +1,8 @@
 /**
  * Bounds the unacknowledged bytes of all backlogs to one node, because that node writes them to one log. The backlogs
- * take turns, because the files of one that waits keep growing.
+ * take turns, because a backlog that waits keeps growing.
  */
-import { BATCH_BYTES_MAX } from '../../partition/limits.ts';
-
-export const UNACKNOWLEDGED_BYTES_MAX = 4 * BATCH_BYTES_MAX;
+export const UNACKNOWLEDGED_BYTES_MAX = 16 * 1024 * 1024;
 
 interface Sender {
   readonly unacknowledgedBytes: number;
@@ -12,7 +10,7 @@ interface Sender {
 
 interface Demand {
   readonly bytes: number;
-  /** An urgent file does not wait, but its bytes count. */
+  /** An urgent file passes the others, up to twice the bound. */
   readonly isUrgent: boolean;
 }
 
@@ -21,10 +19,10 @@ export class BacklogWindow {
   /** The sizes of the files that wait, in order of arrival. */
   readonly #waiting = new Map<Sender, number>();
 
-  /** True if the file may be sent now. Otherwise it keeps its place until the sender has none (null), or leaves. */
-  grants(sender: Sender, demand: Demand | null): boolean {
+  /** True if the file may be sent now. Otherwise it keeps its place until the sender passes null or leaves. */
+  tryTake(sender: Sender, demand: Demand | null): boolean {
     this.#senders.add(sender);
-    if (demand !== null && !demand.isUrgent && !this.#hasRoom(sender, demand.bytes)) {
+    if (demand !== null && !this.#hasRoom(sender, demand)) {
       this.#waiting.set(sender, demand.bytes);
       return false;
     }
@@ -33,9 +31,10 @@ export class BacklogWindow {
   }
 
   /** The first file may exceed the bound. Another one may pass only if it leaves room for those before it. */
-  #hasRoom(sender: Sender, bytes: number): boolean {
+  #hasRoom(sender: Sender, { bytes, isUrgent }: Demand): boolean {
     let room = UNACKNOWLEDGED_BYTES_MAX;
     for (const { unacknowledgedBytes } of this.#senders) room -= unacknowledgedBytes;
+    if (isUrgent) return room > -UNACKNOWLEDGED_BYTES_MAX;
     let bytesBefore = 0;
     for (const [other, otherBytes] of this.#waiting) {
       if (other === sender) break;

@@ -43,10 +43,12 @@ import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /**
- * A file is encoded, checked and sent in one step each. With 4 MiB, the p99 of locks is half as long again while a node
- * catches up (bench: compat/bench/growth).
+ * Checking and sending a file blocks the event loop. With 4 MiB, the p99 of locks is 50 % higher while a node catches up
+ * (bench: compat/bench/growth).
  */
 const FILE_BYTES = 1024 * 1024;
+/** Each file takes two syncs, so one file at a time would not keep up with the log. */
+const WRITTEN_FILES_MAX = 4;
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
 const LOG_MEMORIES_IN_MEMORY = 2;
@@ -54,7 +56,7 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-/** Lost files are sent again only after a pause in sending. This bound forces that pause within GRACE_MS. */
+/** Lost files are sent again only after a pause in sending. To force one, this times AGAIN_MS is below GRACE_MS. */
 const UNACKNOWLEDGED_FILES_MAX = 8;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
@@ -149,17 +151,29 @@ export class Backlog {
   }
 
   async #keep(): Promise<void> {
-    const { replica, stage } = this.#host;
-    for (let entries = this.#dueEntries(); entries.length > 0; entries = this.#dueEntries()) {
-      const before = this.#keptIndex;
-      const last = before + entries.length;
-      const content = encodedMessage(this.#appendOf({ index: before, term: replica.core.termAt(before) }, entries));
-      await this.#mustHaveRoom(this.#files.reduce((sum, { bytes }) => sum + bytes, content.length));
-      const file = { name: `backlog-${this.#to}-${last}`, last, bytes: content.length };
-      await stage.addFile(file.name, content);
-      this.#files.push(file);
-      this.#keptUpTo(last);
+    for (let due = this.#dueFiles(); due.size > 0; due = this.#dueFiles()) {
+      const files = [...due.keys()];
+      await this.#mustHaveRoom(bytesOf(this.#files) + bytesOf(files));
+      const writes = [...due].map(([{ name }, content]) => this.#host.stage.addFile(name, content));
+      await Promise.allSettled(writes);
+      // If a write has failed, the others must be listed for their removal.
+      this.#files.push(...files);
+      await Promise.all(writes);
+      for (const { last } of files) this.#keptUpTo(last);
     }
+  }
+
+  /** The next files, with their contents. */
+  #dueFiles(): Map<KeptFile, Uint8Array> {
+    const { core } = this.#host.replica;
+    const due = new Map<KeptFile, Uint8Array>();
+    for (let entries = this.#dueEntries(), index = this.#keptIndex; entries.length > 0; ) {
+      const content = encodedMessage(this.#appendOf({ index, term: core.termAt(index) }, entries));
+      index += entries.length;
+      due.set({ name: `backlog-${this.#to}-${index}`, last: index, bytes: content.length }, content);
+      entries = due.size < WRITTEN_FILES_MAX ? this.#dueEntries(index) : [];
+    }
+    return due;
   }
 
   async #mustHaveRoom(bytes: number): Promise<void> {
@@ -175,7 +189,7 @@ export class Backlog {
   }
 
   /** The entries of the next file; none while the log can hold them, or they are too few. */
-  #dueEntries(): readonly Entry[] {
+  #dueEntries(after: LogIndex = 0): readonly Entry[] {
     const { core, window, appliedIndex } = this.#host.replica;
     const { keepBytes } = window;
     if (!this.#isWanted()) return [];
@@ -183,7 +197,7 @@ export class Backlog {
     if (!window.isLong) return [];
     const entries: Entry[] = [];
     let bytes = 0;
-    for (let index = this.#keptIndex + 1; index <= appliedIndex && bytes < FILE_BYTES; index++) {
+    for (let index = Math.max(after, this.#keptIndex) + 1; index <= appliedIndex && bytes < FILE_BYTES; index++) {
       const entry = core.entry(index);
       if (entry === undefined) throw new Error('clients write faster than the entries can be kept');
       entries.push(entry);
@@ -264,7 +278,7 @@ export class Backlog {
       if (first !== undefined && first.last <= match) {
         this.#files.shift();
         await stage.removeFile(first.name);
-      } else if (this.#mayTakeRoom(isDue ? next : null) && isDue) {
+      } else if (this.#tryTakeRoom(isDue ? next : null) && next !== undefined) {
         this.#sentIndex = next.last;
         await sleep(platform, tokens.spend(next.bytes));
         await this.#untilAdmitted(next.bytes);
@@ -280,16 +294,16 @@ export class Backlog {
     }
   }
 
-  #mayTakeRoom(file: KeptFile | null): boolean {
+  #tryTakeRoom(file: KeptFile | null): boolean {
     const { replica, peers, sharedWindow } = this.#host;
     const demand = file && { bytes: file.bytes, isUrgent: isNeededForMajority(replica, this.#to, peers) };
-    return sharedWindow.grants(this, demand);
+    return sharedWindow.tryTake(this, demand);
   }
 
   /** It is 0 for a replica that is full, which may stay so for long and must not hold up the others. */
   get unacknowledgedBytes(): number {
     if (this.#follower()?.isFull !== false) return 0;
-    return this.#files.reduce((sum, { last, bytes }) => (last <= this.#sentIndex ? sum + bytes : sum), 0);
+    return bytesOf(this.#files.slice(0, UNACKNOWLEDGED_FILES_MAX).filter(({ last }) => last <= this.#sentIndex));
   }
 
   #isHeldUp({ isFull, isRecentlyActive }: FollowerProgress): boolean {
@@ -351,4 +365,8 @@ export class Backlog {
     await this.#writing;
     for (const { name } of this.#files.splice(0)) await this.#host.stage.removeFile(name);
   }
+}
+
+function bytesOf(files: readonly KeptFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -23,11 +23,13 @@ export function isPresent(replica: Replica, member: NodeId, peers: Peers): boole
 /** True if the group cannot commit before this member has its snapshot or its backlog. */
 export function isNeededForMajority(replica: Replica, member: NodeId, peers: Peers): boolean {
   const { voters } = replica.core.confState;
-  const others = voters.filter((id) => {
+  // A voter that has lost its disk counts again only after a commit without it (raft/amnesia.ts).
+  const counted = voters.filter((id) => followerOf(replica, id)?.hasMemory !== false);
+  const others = counted.filter((id) => {
     const phase = peers.lagOf(replica.group, id);
     const needsSnapshot = id === member || phase === 'receiving a snapshot' || phase === 'installing a snapshot';
-    // Only the leader can tell a backlog from ordinary appends.
+    // The state is also `snapshot` while a member gets a backlog. Only the leader sees it.
     return !needsSnapshot && followerOf(replica, id)?.state !== 'snapshot' && isPresent(replica, id, peers);
   });
-  return voters.includes(member) && 2 * others.length <= voters.length;
+  return counted.includes(member) && 2 * others.length <= voters.length;
 }
