@@ -153,7 +153,7 @@ function buildComponents(
   listening: Pick<ServerComponents, 'port' | 'rolePort' | 'listenOn'>,
 ): ServerComponents {
   const { platform, settings, cluster, log, auditOutput, facts } = options;
-  const monitors = new Monitors();
+  const monitors = new Monitors(() => gate.update());
   const clients = new Clients(cluster.self.id, monitors, () => server);
   const remoteClients = new RemoteClients(cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { SERVER_GATE } from '../../src/server/server-gate.ts';
 import { createWorld, plain } from './harness.ts';
 
 const WITH_PASSWORD = { settings: [['requirepass', 'secret']] } as const;
@@ -129,6 +130,17 @@ describe('AUTH and HELLO', () => {
 });
 
 describe('the connection', () => {
+  it('of the last monitor lets all requests return to the fast path when it ends', async () => {
+    const world = await createWorld();
+    const isMonitored = () => (world.server.context.gate.bits & SERVER_GATE.monitored) !== 0;
+    const monitor = await world.connect();
+    await monitor.send('MONITOR');
+    assert.ok(isMonitored());
+    monitor.connection.end();
+    await world.time.settle();
+    assert.ok(!isMonitored());
+  });
+
   it('echoes, pings and selects', async () => {
     const client = await (await createWorld()).connect();
     assert.equal(await client.send('PING', 'PING hi', 'ECHO hi'), '+PONG\r\n$2\r\nhi\r\n$2\r\nhi\r\n');

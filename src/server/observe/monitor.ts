@@ -11,6 +11,11 @@ import { escaped } from './escapes.ts';
 
 export class Monitors {
   readonly #sessions = new Set<Session>();
+  readonly #onChange: () => void;
+
+  constructor(onChange: () => void) {
+    this.#onChange = onChange;
+  }
 
   get count(): number {
     return this.#sessions.size;
@@ -18,10 +23,12 @@ export class Monitors {
 
   add(session: Session): void {
     this.#sessions.add(session);
+    this.#onChange();
   }
 
   remove(session: Session): void {
     this.#sessions.delete(session);
+    this.#onChange();
   }
 
   feed(session: Session, entry: CommandEntry, argv: readonly Buffer[], at: { wallMs: number; database: number }): void {

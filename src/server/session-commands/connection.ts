@@ -249,7 +249,6 @@ const reset = sessionCommand({
     if (session.isMonitor) {
       session.isMonitor = false;
       server.monitors.remove(session);
-      server.gate.update();
     }
     session.setUser(server.users.default);
     session.setAuthenticated(server.users.default.isForAll && hasHeadroom(session, server.users.default));

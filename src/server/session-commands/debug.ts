@@ -32,12 +32,11 @@ const monitor = sessionCommand({
   complexity: 'O(1)',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   args: [],
-  run: (session, _argv, { gate, monitors }) => {
+  run: (session, _argv, { monitors }) => {
     if (session.isInExec) return fail(MONITOR_IN_EXEC);
     if (session.isMonitor) return NO_REPLY;
     session.isMonitor = true;
     monitors.add(session);
-    gate.update();
     return OK;
   },
 });
