@@ -3,7 +3,7 @@
  * factor that keeps the heap of a full node small causes several markings per second on a new one, on the CPU cores
  * that serve clients. A factor that suits a new node wastes hundreds of MB on a full one. So the factor is adapted to
  * the size: growth by a fixed step, or by a fifth of the heap if that is more. With V8's own policy, locks have a
- * p99 that is half as long again (bench: compat/bench/runtime-flags.ts).
+ * p99 that is 13 to 50 % higher (bench: compat/bench/runtime-flags.ts).
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { MB } from '../../config/units.ts';
