@@ -11,6 +11,10 @@ import { AssertionFailure, assert } from './assert.ts';
 import { KahunaError } from './errors.ts';
 import { VARINT_BYTES_MAX, varintSize } from './varint.ts';
 
+/** The range of C's `int`, which bounds many arguments and settings of Redis, and the libraries of Lua. */
+export const INT32_MIN = -(2 ** 31);
+export const INT32_MAX = 2 ** 31 - 1;
+
 const TWO_32 = 0x1_0000_0000;
 const EMPTY = new Uint8Array(0);
 /** Converts floating-point numbers: a DataView for each message would cost more than reading it. */

@@ -1,5 +1,5 @@
 /** The settings of membership, partitions, balancing and Raft. */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { duration, hostPortList, integer, memberList, memory, NODE_NAME, oneOf, portOr, text, yesNo } from './kinds.ts';
 import { firstEnabled, looserLimit, own, ownLive, ownShared, redis, redisLive, redisShared } from './specs.ts';
 import { DAY, GB, MB, MINUTE, SECOND } from './units.ts';

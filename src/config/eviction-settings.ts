@@ -1,5 +1,5 @@
 /** The bound on the data set, and what happens at it (cluster/eviction/data-bound.ts). */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { integer, memory, oneOf, patternList } from './kinds.ts';
 import { looserLimit, ownShared, redisShared } from './specs.ts';
 

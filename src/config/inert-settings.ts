@@ -3,7 +3,7 @@
  * existing redis.conf works, and clients that configure their server too. If a setting concerns more than speed, the
  * log explains what Kahuna does instead (`instead`).
  */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { integer, memory, oneOf, text, type ValueKind, yesNo } from './kinds.ts';
 import { databaseCount, fileMode, locale, oomScores, saveRules, shutdownWays, titleTemplate } from './redis-kinds.ts';
 import { redis, redisLive, type Spec, type SettingSpec } from './specs.ts';

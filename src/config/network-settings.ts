@@ -1,5 +1,5 @@
 /** The settings of client connections: where the node listens, who may connect, and the limits of a client. */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { addressList, integer, memory, oneOf, outputLimits, text, yesNo } from './kinds.ts';
 import { eventClasses } from './redis-kinds.ts';
 import { ownShared, redis, redisLive, redisShared } from './specs.ts';

@@ -1,5 +1,5 @@
 /** The settings of TLS. As in Redis, files and lists are checked only when something uses TLS (node/tls/credentials.ts). */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { duration, integer, oneOf, text, yesNo } from './kinds.ts';
 import { own, ownLive, redisLive } from './specs.ts';
 

@@ -1,5 +1,5 @@
 /** The value of the setting `user-limits`. */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { integer, InvalidValue, memory, text, type ValueKind } from './kinds.ts';
 
 /** For all connections of a user to one node together; 0 = no limit. */

@@ -1,5 +1,5 @@
 /** The settings of values: the encodings that OBJECT reports, the nodes of streams, and access counters. */
-import { INT32_MAX, INT32_MIN } from '../base/int32.ts';
+import { INT32_MAX, INT32_MIN } from '../base/bytes.ts';
 import { integer, memory } from './kinds.ts';
 import { redisShared } from './specs.ts';
 import { LONG_MAX } from './units.ts';

@@ -2,7 +2,7 @@
  * Integers in string.format that exceed 32 bits: the engine's C code cannot print them. This file prints them like
  * 64-bit Redis, and passes them to the native function as text.
  */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import { type Lua, TYPE } from './lua.ts';
 import { toInteger64 } from './numbers.ts';
 import type { LuaState } from './wasm.ts';

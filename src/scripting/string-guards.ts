@@ -8,7 +8,7 @@
  * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Arguments of `sub` and integers in `format` are
  * corrected.
  */
-import { INT32_MAX } from '../base/int32.ts';
+import { INT32_MAX } from '../base/bytes.ts';
 import type { Budget } from './budget.ts';
 import { NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
 import { type Lua, TYPE, upvalue } from './lua.ts';

@@ -1,5 +1,5 @@
 /** Reading the arguments of session commands. Texts are latin1: one character per byte. */
-import { INT32_MAX, INT32_MIN } from '../base/int32.ts';
+import { INT32_MAX, INT32_MIN } from '../base/bytes.ts';
 import {
   DB_OUT_OF_RANGE,
   fail,

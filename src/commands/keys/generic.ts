@@ -1,5 +1,5 @@
 /** Keys of any type: deleting, renaming, copying, looking at them (db.c, object.c, Redis 7.2). */
-import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
+import { INT32_MAX, INT32_MIN } from '../../base/bytes.ts';
 import { CROSS_CLASS, DB_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX_ERROR, fail, rangeError } from '../../resp/errors.ts';
 import { OK, type Reply, Status } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';

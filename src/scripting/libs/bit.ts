@@ -1,5 +1,5 @@
 /** Library `bit`: Lua BitOp 1.0.2 with Redis's patches (deps/lua/src/lua_bit.c): signed 32-bit results, modulo 2^32. */
-import { INT32_MIN } from '../../base/int32.ts';
+import { INT32_MIN } from '../../base/bytes.ts';
 import type { Lua } from '../lua.ts';
 import { TYPE } from '../lua.ts';
 import type { LibraryEntries } from '../sandbox.ts';

@@ -3,7 +3,7 @@
  * empty table is an object; keys 1 to n form an array, with null for gaps; a very sparse array is an error unless the
  * settings convert it; numbers have 14 digits; bytes above 0x7f are copied unchanged.
  */
-import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
+import { INT32_MAX, INT32_MIN } from '../../base/bytes.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
 import { formatG } from '../numbers.ts';

@@ -5,7 +5,7 @@
  * others come from cjson.new. In Redis the settings last until the server ends. Here each run starts with the defaults
  * and without other modules, so that no script can affect the next one.
  */
-import { INT32_MAX } from '../../base/int32.ts';
+import { INT32_MAX } from '../../base/bytes.ts';
 import type { Budget } from '../budget.ts';
 import { CJSON_MODULES_MAX } from '../limits.ts';
 import { type Lua, TYPE, upvalue } from '../lua.ts';

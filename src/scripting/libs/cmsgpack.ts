@@ -3,8 +3,7 @@
  * extension types. Packing reads tables directly in Lua's memory. Tables nested deeper than NESTING_MAX are packed as
  * nil, so cycles end. Unpacking allows UNPACK_DEPTH_MAX levels (Redis about 4,000, limited by Lua's stack).
  */
-import { ByteWriter } from '../../base/bytes.ts';
-import { INT32_MAX, INT32_MIN } from '../../base/int32.ts';
+import { ByteWriter, INT32_MAX, INT32_MIN } from '../../base/bytes.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
 import { toInteger64 } from '../numbers.ts';

@@ -2,7 +2,7 @@
  * Library `struct` 0.2 with Redis's patches (deps/lua/src/lua_struct.c): packs numbers and strings by a format. Sizes
  * are those of 64-bit Redis: short 2, int 4, long and size_t 8; little-endian unless the format says otherwise.
  */
-import { INT32_MAX } from '../../base/int32.ts';
+import { INT32_MAX } from '../../base/bytes.ts';
 import { cString } from '../../resp/errors.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
