@@ -55,28 +55,28 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
   return sending;
 }
 
-describe('a backlog writes several files at a time', () => {
+describe('a backlog writes two files at a time', () => {
   const startWriting = (stage) => keepEntry({ bytes: 1024 * 1024, appliedIndex: 8, stage });
 
   it('so that slow syncs do not limit it to one file each', async () => {
     const ends = [];
     const { time, window } = startWriting({ addFile: () => new Promise((end) => ends.push(end)) });
     await time.pass(200);
-    assert.equal(ends.length, 4);
-    for (const end of ends.slice(1)) end();
+    assert.equal(ends.length, 2);
+    ends[1]();
     await time.pass(1);
     assert.equal(window.keptInBacklog.get(2), 0);
     ends[0]();
     await time.pass(1);
-    assert.equal(window.keptInBacklog.get(2), 4);
+    assert.equal(window.keptInBacklog.get(2), 2);
   });
 
-  it('and removes them all if one of them fails', async () => {
+  it('and removes the other if one fails', async () => {
     const names = new Set();
     const addFile = async (name) => (name.endsWith('-2') ? assert.fail('the disk is full') : names.add(name));
     const sending = startWriting({ addFile, removeFile: (name) => names.delete(name) });
     await sending.time.until(() => sending.isOver);
-    assert.equal(names.size, 3);
+    assert.equal(names.size, 1);
     await sending.backlog.close();
     assert.equal(names.size, 0);
   });

@@ -43,12 +43,12 @@ import { encodedMessage } from './snapshot-format.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /**
- * Checking and sending a file blocks the event loop. With 4 MiB, the p99 of locks is 50 % higher while a node catches up
- * (bench: compat/bench/growth).
+ * Checking and sending a file blocks the event loop. With 4 MiB, the p99 of locks is 50 % higher while a node catches
+ * up (bench: compat/bench/growth).
  */
 const FILE_BYTES = 1024 * 1024;
-/** Each file takes two syncs, so one file at a time would not keep up with the log. */
-const WRITTEN_FILES_MAX = 4;
+/** Each file takes two syncs, so one at a time may not keep up with the log. More would fill the thread pool. */
+const CONCURRENT_WRITES_MAX = 2;
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
 const LOG_MEMORIES_IN_MEMORY = 2;
@@ -56,7 +56,7 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-/** Lost files are sent again only after a pause in sending. To force one, this times AGAIN_MS is below GRACE_MS. */
+/** Lost files are resent only after a pause in sending. This limit forces that pause before GRACE_MS ends. */
 const UNACKNOWLEDGED_FILES_MAX = 8;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;
@@ -171,7 +171,7 @@ export class Backlog {
       const content = encodedMessage(this.#appendOf({ index, term: core.termAt(index) }, entries));
       index += entries.length;
       due.set({ name: `backlog-${this.#to}-${index}`, last: index, bytes: content.length }, content);
-      entries = due.size < WRITTEN_FILES_MAX ? this.#dueEntries(index) : [];
+      entries = due.size < CONCURRENT_WRITES_MAX ? this.#dueEntries(index) : [];
     }
     return due;
   }
