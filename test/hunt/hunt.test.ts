@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert';
+import { plantedBugs } from '../simulation/planted-bugs.ts';
 import { describeHunt, hunt, type HuntedBug } from './hunt.ts';
 import { ALL_BUGS } from './bugs.ts';
 
@@ -24,6 +25,10 @@ describe('a hunt', () => {
       describeHunt(bug, await hunt(bug, 1, 1)),
       'FAILED  a rare bug: caught by named with 0 of 9 seeds; by other with 4',
     );
+  });
+
+  it('finds the code that each planted bug changes', () => {
+    for (const { name, plant } of plantedBugs) assert.doesNotThrow(() => plant?.()(), name);
   });
 
   it('can select each planted bug by its name', () => {

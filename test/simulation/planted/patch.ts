@@ -10,6 +10,7 @@ export function method<T extends object, K extends keyof T>(
   make: (original: T[K]) => T[K],
 ): Undo {
   const original = prototype[name];
+  if (typeof original !== 'function') throw new Error(`${String(name)} is no method`);
   prototype[name] = make(original);
   return () => {
     prototype[name] = original;
