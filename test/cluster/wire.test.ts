@@ -240,7 +240,7 @@ function partExamples(): void {
   void wait.wait(2, 9, { count: 1, timeoutMs: 100 });
   answerLast();
   new MergeStages({ node: 1, clock: time, messenger }).tell([2], 7, MERGE_STAGES.prepared);
-  const text = { revision: 7, text: 'record', told: () => undefined };
+  const text = { revision: 7, text: 'record', adopt: () => undefined };
   const voterProbe = new VoterProbe(
     { node: 1, messenger, text, settings: { values: { 'election-timeout': 100 } }, bootEpochOf: () => 7 },
     () => ({

@@ -28,7 +28,7 @@ const ANSWER = defineMessage({
 export interface VoterProbeHost {
   readonly node: NodeId;
   readonly messenger: Messenger;
-  readonly text: Pick<SharedText, 'revision' | 'text' | 'told'>;
+  readonly text: Pick<SharedText, 'revision' | 'text' | 'adopt'>;
   /** Longest wait for an answer, in ms. */
   readonly settings: CurrentSettings<'election-timeout'>;
   /** Of this node, or of a connected one; 0 if it is unknown. */
@@ -47,7 +47,7 @@ export class VoterProbe {
     this.#own = own;
     this.#calls = new PeerCalls(host.messenger, ANSWER);
     host.messenger.on(QUERY, (from, { id, revision, text }) => {
-      host.text.told(revision, text);
+      host.text.adopt(revision, text);
       host.messenger.send(from, ANSWER, { id, ...own() });
     });
   }

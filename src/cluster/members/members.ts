@@ -40,7 +40,7 @@ const STORE_AGAIN_MS = 5_000;
 
 export interface MembersHost {
   readonly topology: LiveTopology;
-  readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace' | 'told' | 'onChange'>;
+  readonly text: Pick<SharedText, 'revision' | 'text' | 'refresh' | 'replace' | 'adopt' | 'onChange'>;
   readonly messenger: Messenger;
   readonly version: Pick<ClusterVersion, 'current' | 'follow'>;
   readonly disk: Pick<Disk, 'writeFileAtomically'>;
@@ -72,7 +72,7 @@ export class Members {
     host.text.onChange = () => {
       this.#adopt();
     };
-    host.messenger.on(MEMBERS, (_, { revision, text }) => host.text.told(revision, text));
+    host.messenger.on(MEMBERS, (_, { revision, text }) => host.text.adopt(revision, text));
     // A node that was down for long, or has lost its disk, may know no other node that could send the list.
     host.messenger.onLinkUp((node) => this.tell(node));
     host.messenger.onLinkDown((node) => this.#told.delete(node));

@@ -207,15 +207,15 @@ export class SharedText implements TextCatalog {
       const pieces = Array.from({ length: count }, (_, i) =>
         bytesOf(this.#reader.readKey(NAMESPACE, pieceName(name, i))?.value),
       );
-      this.told(revision, Buffer.concat(pieces).toString('latin1'));
+      this.adopt(revision, Buffer.concat(pieces).toString('latin1'));
     } catch (error) {
       // The reader has reported it, and the data will be replaced.
       if (!(error instanceof ReplicaDamaged)) throw error;
     }
   }
 
-  /** Takes a revision that was committed, unless it is not newer. Another node may have sent it. */
-  told(revision: number, text: string): void {
+  /** Adopts a committed revision if it is newer. Another node may have sent it. */
+  adopt(revision: number, text: string): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
     this.#text = text;
@@ -231,7 +231,7 @@ export class SharedText implements TextCatalog {
       await this.#refresh();
       return false;
     }
-    this.told(revision + 1, text);
+    this.adopt(revision + 1, text);
     await this.#group.appliedEverywhere(index);
     return true;
   }
@@ -241,6 +241,6 @@ export class SharedText implements TextCatalog {
     mustSucceed(reply);
     assert(Array.isArray(reply), 'a shared text comes as a list');
     const [revision, ...pieces] = reply as readonly Reply[];
-    this.told(Number(revision), pieces.map(textOf).join(''));
+    this.adopt(Number(revision), pieces.map(textOf).join(''));
   }
 }

@@ -29,7 +29,7 @@ import type { Sweeper } from './sweeper.ts';
 /** Bytes that are written between two points at which the work may pause. */
 const STEP_BYTES = 4 * 1024;
 
-/** What a task needs that loads a large value and stages records for it. */
+/** The components of a task that loads a large value and stages its records. */
 export interface StagingParts {
   readonly evaluator: Evaluator;
   readonly scheduler: Scheduler;

@@ -113,7 +113,7 @@ export class Users {
     return [...this.#users.values()];
   }
 
-  /** Call it when something that the users follow from has changed, such as the setting `requirepass`. */
+  /** Rebuilds the users. Call it when the catalog or `requirepass` has changed. */
   refresh(): void {
     this.#read();
     this.onChange();
