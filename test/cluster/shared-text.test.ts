@@ -73,6 +73,15 @@ describe('the catalogue of users', () => {
     users.close();
   });
 
+  it('does not ask again if it is closed before the answer', async () => {
+    const { group, users } = create();
+    group.replies.push(new ErrorReply('CLUSTERDOWN no leader'));
+    users.start();
+    users.close();
+    await group.timers.pass(1_000);
+    assert.equal(group.asked.length, 1);
+  });
+
   it('passes on the error that the group answers', async () => {
     const { group, users } = create();
     group.replies.push(new ErrorReply('CLUSTERDOWN no leader'));

@@ -148,6 +148,7 @@ export class SharedText implements TextCatalog {
   #revision = 0;
   #text = '';
   #isCurrent = false;
+  #isClosed = false;
   #retry: TimerHandle | null = null;
   onChange: () => void = () => undefined;
 
@@ -187,6 +188,7 @@ export class SharedText implements TextCatalog {
 
   #catchUp(): void {
     const again = (): void => {
+      if (this.#isClosed) return;
       this.#retry = this.#group.timers.after(RETRY_MS, () => {
         this.#catchUp();
       });
@@ -195,6 +197,7 @@ export class SharedText implements TextCatalog {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#retry?.cancel();
   }
 
