@@ -27,7 +27,7 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     term: 1,
     confState,
     followers: () => [follower, ...others],
-    termAt: (index) => index,
+    termAt: (index) => Math.min(index, 1),
     entry: (index) => ({ index, term: 1, type: ENTRY_TYPES.normal, data: Buffer.alloc(bytes) }),
   };
   const sizes = { keepBytes: 2 * bytes, configuredBytes: 2 * appliedIndex * bytes };
@@ -79,6 +79,18 @@ describe('a backlog writes two files at a time', () => {
     assert.equal(names.size, 1);
     await sending.backlog.close();
     assert.equal(names.size, 0);
+  });
+});
+
+describe('a backlog whose files are lost on the way', () => {
+  it('sends the first one again, although many others are left', async () => {
+    const [files, read] = [new Map(), []];
+    const readFile = (name) => read.push(name) && files.get(name);
+    const stage = { addFile: files.set.bind(files), readFile };
+    const { time } = keepEntry({ bytes: 1024 * 1024, appliedIndex: 12, followsSnapshot: true, stage });
+    await time.until(() => read.length > 8);
+    assert.equal(files.size, 12);
+    assert.equal(read[8], read[0]);
   });
 });
 
