@@ -12,7 +12,7 @@ import { emptyPartitionState, encodePartitionState } from '../../src/partition/r
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { MESSAGE_TYPES } from '../../src/raft/types.ts';
-import type { DataStore, InstallSource } from '../../src/storage/data/types.ts';
+import type { DataStore } from '../../src/storage/data/types.ts';
 
 const CONF = { voters: [1, 2], votersOutgoing: [], learners: [], learnersNext: [] };
 
@@ -52,17 +52,17 @@ describe('snapshot header', () => {
   });
 
   it('tells the receiver from when on history is complete', async () => {
-    const sources: (InstallSource | undefined)[] = [];
+    const floors: number[] = [];
     const data = {
-      beginInstall: (_group: number, _ranges: unknown, source?: InstallSource) => {
-        sources.push(source);
+      beginInstall: (_group: number, _ranges: unknown, floor: number) => {
+        floors.push(floor);
         return Promise.resolve({ write: () => Promise.resolve(), finish: () => Promise.resolve() });
       },
       apply: (_group: number, _changes: unknown, _applied: unknown, done: () => void) => done(),
       sync: () => Promise.resolve(),
     } as unknown as DataStore;
     const hold = (group: number, floor: number): Promise<void> => {
-      assert.deepEqual([group, floor, sources.length], [3, 8, 0], 'what is held is held before anything is installed');
+      assert.deepEqual([group, floor, floors.length], [3, 8, 0], 'what is held is held before anything is installed');
       return Promise.resolve();
     };
     const storage = { data, history: { holds: hold } } as never;
@@ -81,6 +81,6 @@ describe('snapshot header', () => {
       { header: staged, end: { chunkCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
     );
     assert.equal(installed.index, 9);
-    assert.deepEqual(sources, [{ historyFloor: 0x0102_0304 }]);
+    assert.deepEqual(floors, [0x0102_0304]);
   });
 });

@@ -225,7 +225,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
         [{ key: other, sealed: sealRecord(other, 10, Buffer.from('kept')), timestamp: 10, replaces: 0 }],
         1,
       );
-      const install = await data.beginInstall(1, [RANGE], { historyFloor: 50 });
+      const install = await data.beginInstall(1, [RANGE], 50);
       await install.write([{ key: key('b'), sealed: sealRecord(key('b'), 60, Buffer.from('new')) }]);
       await assert.rejects(
         install.write([{ key: key('c'), sealed: sealRecord(key('b'), 60, Buffer.from('new')) }]),
@@ -257,7 +257,7 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       await apply(data, 1, [put('a', 'new', 70, 60), put('b', 'other', 70)], 2);
       const iterator = data.iterate(RANGE);
       const records = await iterator.next(100, 1e6).finally(() => iterator.close());
-      const install = await data.beginInstall(1, [RANGE], { historyFloor: 50 });
+      const install = await data.beginInstall(1, [RANGE], 50);
       for (const record of records.toReversed()) await install.write([record]);
       await install.finish(applied(99));
       const snapshot = data.snapshot();
@@ -266,15 +266,14 @@ export function describeDataStore(name: string, createHarness: () => DataStoreHa
       assert.deepEqual([past, text(data.get(key('a'))), text(data.get(key('b')))], ['old', 'new', 'other']);
     });
 
-    it('serves nothing of an install that was given up', async () => {
+    it('serves nothing of an install that a shutdown has interrupted', async () => {
       await apply(data, 1, [put('a', 'old', 10)], 1);
-      const install = await data.beginInstall(1, [RANGE]);
+      const install = await data.beginInstall(1, [RANGE], 0);
       await install.write([{ key: key('b'), sealed: sealRecord(key('b'), 60, Buffer.from('new')) }]);
-      await install.abort();
-      assert.equal(data.get(key('a')), undefined);
-      assert.equal(data.get(key('b')), undefined);
       await data.close();
       data = await harness.open();
+      assert.equal(data.get(key('a')), undefined);
+      assert.equal(data.get(key('b')), undefined);
       assert.equal(data.recovered.get(1)?.index, 0);
       await apply(data, 1, [put('a', 'first entry', 70)], 1);
       await data.close();

@@ -35,10 +35,9 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   assert(metadata !== null, 'a staged snapshot has metadata');
   const { index, term } = metadata;
   const state = Uint8Array.from(staged.header.state);
-  const { historyFloor } = staged.header;
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, decodePartitionState(state).holds.floor);
-  const install = await data.beginInstall(group, [partitionRange(slots)], { historyFloor });
+  const install = await data.beginInstall(group, [partitionRange(slots)], staged.header.historyFloor);
   // LevelDB picks the tables to compact round-robin by key. Ascending records keep it from wrapping around, which would
   // rewrite every other partition that has had a write (bench: compat/bench/growth).
   const { chunkCount } = staged.end;

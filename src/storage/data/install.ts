@@ -32,7 +32,7 @@ import {
 } from './metadata.ts';
 import { sealedTimestamp } from './records.ts';
 import type { GroupState, StoredGroups } from './stored-groups.ts';
-import type { AppliedState, InstallSource, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
+import type { AppliedState, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
 interface Parts {
@@ -52,7 +52,7 @@ interface Install {
   readonly group: GroupId;
   readonly state: GroupState;
   readonly ranges: readonly RecordRange[];
-  readonly source: InstallSource | undefined;
+  readonly floor: Timestamp;
   /** True if older versions are kept, and each newest version needs a copy among them. */
   readonly keepsVersions: boolean;
   /** Of the records so far. */
@@ -71,11 +71,11 @@ export class Replacements {
     return this.#inProgressCount > 0;
   }
 
-  async beginInstall(group: GroupId, ranges: readonly RecordRange[], source?: InstallSource): Promise<SnapshotInstall> {
+  async beginInstall(group: GroupId, ranges: readonly RecordRange[], floor: Timestamp): Promise<SnapshotInstall> {
     const state = await this.#begin(group, { isInstall: true, ranges });
     state.index = 0;
     state.suspectUpTo = 0;
-    const install = { group, state, ranges, source, keepsVersions: this.#parts.history.mode === 'on', timestampMax: 0 };
+    const install = { group, state, ranges, floor, keepsVersions: this.#parts.history.mode === 'on', timestampMax: 0 };
     let phase: 'open' | 'busy' | 'ended' = 'open';
     const step = async (then: 'open' | 'ended', work: () => Promise<void>): Promise<void> => {
       assert(phase === 'open', `the install is ${phase}`);
@@ -87,7 +87,6 @@ export class Replacements {
     return {
       write: (records) => step('open', () => runAs('snapshot', () => this.write(install, records))),
       finish: (applied) => step('ended', () => this.finish(install, applied)),
-      abort: () => step('ended', () => this.abort(install)),
     };
   }
 
@@ -132,7 +131,7 @@ export class Replacements {
     let count = 0;
     for (const record of records) if (addRecord(batch, record, install)) count++;
     if (count === 0) return;
-    if (install.keepsVersions) this.#parts.changeIndex.add(batch, readableChanges(records, install.source));
+    if (install.keepsVersions) this.#parts.changeIndex.add(batch, readableChanges(records, install.floor));
     const created = records
       .filter(({ key }) => recordKeyLength(key) === key.length)
       .map(({ key, sealed }) => ({ key, sealed, timestamp: sealedTimestamp(sealed), replaces: 0 }));
@@ -142,14 +141,14 @@ export class Replacements {
   }
 
   /** Makes the records durable, and then marks the group as valid. */
-  async finish({ group, state, source, keepsVersions, timestampMax }: Install, applied: AppliedState): Promise<void> {
+  async finish({ group, state, floor, keepsVersions, timestampMax }: Install, applied: AppliedState): Promise<void> {
     const { store, history, groups, writer, sync } = this.#parts;
     assert(applied.index > 0, 'a snapshot covers at least one entry');
     await sync();
     state.installedIndex = applied.index;
     state.timestampMax = timestampMax;
-    history.observe(Math.max(timestampMax, source?.historyFloor ?? 0));
-    history.raiseFloor(source?.historyFloor ?? history.timestampMax);
+    history.observe(Math.max(timestampMax, floor));
+    history.raiseFloor(floor);
     if (!keepsVersions) {
       // History may have been switched on meanwhile: the installed records have no copies.
       history.raiseSince(timestampMax);
@@ -159,13 +158,6 @@ export class Replacements {
     groups.addState(batch, { group, state, applied });
     await writer.writeAsync(batch);
     await sync();
-    this.#end(state);
-  }
-
-  /** The mark stays and the ranges are durably empty: replay from the first entry on may remove it. */
-  async abort({ state, ranges }: Install): Promise<void> {
-    await this.#clear(ranges);
-    await this.#parts.sync();
     this.#end(state);
   }
 
@@ -203,8 +195,7 @@ function addRecord(batch: StoreBatch, record: RawRecord, install: Install): bool
 }
 
 /** The versions that will lie above the history floor after the install. Their seals have been checked. */
-function readableChanges(records: readonly RawRecord[], source: InstallSource | undefined): readonly ListedChange[] {
-  const floor = source?.historyFloor ?? Number.POSITIVE_INFINITY;
+function readableChanges(records: readonly RawRecord[], floor: Timestamp): readonly ListedChange[] {
   return records.flatMap(({ key, sealed }) => {
     const timestamp = sealedTimestamp(sealed);
     return timestamp <= floor || isHistoryStart(timestamp)

@@ -36,7 +36,6 @@ import type {
   DataSnapshot,
   DataStore,
   HistoryPolicy,
-  InstallSource,
   IterateOptions,
   LongChanges,
   OpenedRecord,
@@ -196,8 +195,8 @@ class KeyValueDataStore implements DataStore {
     return this.#nextSync;
   }
 
-  beginInstall(group: GroupId, ranges: readonly RecordRange[], source?: InstallSource): Promise<SnapshotInstall> {
-    return this.#replacements.beginInstall(group, ranges, source);
+  beginInstall(group: GroupId, ranges: readonly RecordRange[], floor: Timestamp): Promise<SnapshotInstall> {
+    return this.#replacements.beginInstall(group, ranges, floor);
   }
 
   async removeGroup(group: GroupId, ranges: readonly RecordRange[]): Promise<void> {

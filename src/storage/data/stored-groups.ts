@@ -80,7 +80,7 @@ interface Parts {
 }
 
 export class StoredGroups {
-  /** Marked groups (install.ts), including those whose install was ended by a crash or an abort. */
+  /** Marked groups (install.ts), including those whose install was ended by a crash or a shutdown. */
   readonly marks: Map<GroupId, StoredReplacement>;
   readonly #parts: Parts;
   readonly #options: Pick<DataStoreOptions, 'eventLoop' | 'chunkBytes'>;

@@ -174,11 +174,10 @@ export interface DataStore extends RecordSource {
 
   /**
    * Starts to replace ranges by the stream of a snapshot. Until `finish` of the result sets the applied state, the
-   * group is marked as incomplete: after a crash, `recovered` reports index 0 and the ranges are empty. Without
-   * `source`, the history of this node starts again at the newest commit in the store or in the snapshot: pass it where
-   * history may be on.
+   * group is marked as incomplete: after a crash, `recovered` reports index 0 and the ranges are empty. `floor` is the
+   * `historyFloor` of the sender's snapshot or, if versions were not streamed, at least its largest commit timestamp.
    */
-  beginInstall(group: GroupId, ranges: readonly RecordRange[], source?: InstallSource): Promise<SnapshotInstall>;
+  beginInstall(group: GroupId, ranges: readonly RecordRange[], floor: Timestamp): Promise<SnapshotInstall>;
 
   /** Empties the ranges and removes the group. Durable when it resolves; after a crash, the next open completes it. */
   removeGroup(group: GroupId, ranges: readonly RecordRange[]): Promise<void>;
@@ -314,18 +313,10 @@ export interface RawRecord {
   readonly sealed: Uint8Array;
 }
 
-/** The origin of a snapshot, for its receiver. */
-export interface InstallSource {
-  /** `historyFloor` of the sender's snapshot. If versions were not streamed: its largest commit timestamp, or more. */
-  readonly historyFloor: Timestamp;
-}
-
 /** One call at a time; await each before the next. */
 export interface SnapshotInstall {
   /** Takes chunks in any order. Checks each record's seal; rejects with 'DATA_DAMAGED'. */
   write(records: readonly RawRecord[]): Promise<void>;
   /** Makes the records durable, then marks the group as valid, durably too. Reset the log after that. */
   finish(applied: AppliedState): Promise<void>;
-  /** Empties the ranges; the group remains without a valid state. */
-  abort(): Promise<void>;
 }

@@ -25,13 +25,13 @@ export const SNAPSHOT_BUGS: readonly PlantedBug[] = [
       onBoot: ({ cluster }) => {
         const { data } = cluster.engine.durable;
         const beginInstall = data.beginInstall.bind(data);
-        data.beginInstall = async (group, ranges, source) => {
+        data.beginInstall = async (group, ranges, floor) => {
           const before = data.snapshot();
           const iterator = before.iterate(ranges[0]);
           const old = await iterator.next(10_000, 10_000_000);
           await iterator.close();
           before.release();
-          const install = await beginInstall(group, ranges, source);
+          const install = await beginInstall(group, ranges, floor);
           await install.write(old);
           return install;
         };

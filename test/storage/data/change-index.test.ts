@@ -80,7 +80,7 @@ describe('data store: the change index', () => {
 
   it('lists the versions and deletions of an installed snapshot', async () => {
     const data = await new Node(1).open({ history: ON });
-    const install = await data.beginInstall(1, [slotRange(SLOT, SLOT)], { historyFloor: 10 });
+    const install = await data.beginInstall(1, [slotRange(SLOT, SLOT)], 10);
     const older = { ...raw('b', 20), key: encodeVersionKey(key('b'), 20) };
     const deletion = { key: encodeVersionKey(key('c'), 25), sealed: sealTombstone(key('c'), 25) };
     await install.write([raw('a', 10), raw('b', 40), older, deletion]);
@@ -103,7 +103,7 @@ describe('data store: the change index', () => {
 
   it('begins after the part of a snapshot that came before the format', async () => {
     const data = await new Node(1).open(OLD);
-    const install = await data.beginInstall(1, [slotRange(SLOT, SLOT)], { historyFloor: 0 });
+    const install = await data.beginInstall(1, [slotRange(SLOT, SLOT)], 0);
     await install.write([raw('a', 20)]);
     await data.markFormat(7);
     await install.write([raw('b', 30)]);

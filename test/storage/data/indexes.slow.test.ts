@@ -327,7 +327,7 @@ describe('secondary indexes', () => {
     const bench = await new Bench().open();
     await bench.write(['old']);
     bench.model.clear();
-    const install = await bench.data.beginInstall(GROUP, [slotRange(SLOT, SLOT)]);
+    const install = await bench.data.beginInstall(GROUP, [slotRange(SLOT, SLOT)], 0);
     const changes = bench.changes(range(500).map((name) => [name, '9']));
     await install.write(changes.map(({ key, sealed }) => ({ key, sealed: sealed ?? Buffer.of() })));
     await install.finish(applied(5));

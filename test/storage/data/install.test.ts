@@ -86,7 +86,7 @@ describe('data store: installs', () => {
       const seen = new Set<number>();
       for (let steps = 0; ; steps++) {
         const install = async (data: DataStore): Promise<void> => {
-          const target = await data.beginInstall(1, [OLD_RANGE], { historyFloor: 0 });
+          const target = await data.beginInstall(1, [OLD_RANGE], 0);
           for (let at = 0; at < NEW.length; at += 10) await target.write(NEW.slice(at, at + 10));
           await target.finish(applied(9));
         };
@@ -130,11 +130,11 @@ describe('data store: installs', () => {
   it('an interrupted install is followed by another one, also of other ranges', async () => {
     const node = new Node(1);
     let data = await node.open();
-    const first = await data.beginInstall(1, [slotRange(1, 2)], { historyFloor: 0 });
+    const first = await data.beginInstall(1, [slotRange(1, 2)], 0);
     await first.write([raw(1, 'half', 'x'), raw(2, 'half', 'x')]);
     node.device.crash('process');
     data = await node.open();
-    const second = await data.beginInstall(1, [slotRange(1, 1)], { historyFloor: 0 });
+    const second = await data.beginInstall(1, [slotRange(1, 1)], 0);
     await second.write([raw(1, 'whole', 'x')]);
     await second.finish(applied(3));
     node.device.crash('process');
@@ -148,7 +148,7 @@ describe('data store: installs', () => {
   it('an interrupted install of a group whose log is complete may be replayed instead, from the first entry on', async () => {
     const node = new Node(1);
     let data = await node.open();
-    await (await data.beginInstall(1, [OLD_RANGE], { historyFloor: 0 })).write([raw(1, 'half', 'x')]);
+    await (await data.beginInstall(1, [OLD_RANGE], 0)).write([raw(1, 'half', 'x')]);
     node.device.crash('process');
     data = await node.open();
     assert.equal(data.recovered.get(1)?.index, 0);
@@ -163,14 +163,14 @@ describe('data store: installs', () => {
   it('refuses ranges that another group has left marked, and work on a group under install', async () => {
     const node = new Node(1);
     const data = await node.open();
-    const install = await data.beginInstall(1, [OLD_RANGE], { historyFloor: 0 });
+    const install = await data.beginInstall(1, [OLD_RANGE], 0);
     assert.throws(() => data.apply(1, [], applied(1), () => undefined), /under way/);
-    await assert.rejects(data.beginInstall(1, [OLD_RANGE], { historyFloor: 0 }), /under way/);
-    await assert.rejects(data.beginInstall(3, [slotRange(0, 5)], { historyFloor: 0 }), /overlap/);
+    await assert.rejects(data.beginInstall(1, [OLD_RANGE], 0), /under way/);
+    await assert.rejects(data.beginInstall(3, [slotRange(0, 5)], 0), /overlap/);
     const writing = install.write([raw(1, 'a', '1')]);
     await assert.rejects(install.write([]), /busy/);
     await writing;
-    await install.abort();
+    await install.finish(applied(1));
     await assert.rejects(install.write([]), /ended/);
   });
 });

@@ -140,7 +140,7 @@ describe('a range that cannot be emptied', () => {
       1,
     );
     node.device.makeUnreadable(key('k'));
-    await assert.rejects(data.beginInstall(1, [slotRange(SLOT, SLOT)]), (error: unknown) => {
+    await assert.rejects(data.beginInstall(1, [slotRange(SLOT, SLOT)], 0), (error: unknown) => {
       assert.ok(error instanceof ProcessEnded, String(error));
       assert.equal(error.reason, 'dataDamaged');
       return true;
