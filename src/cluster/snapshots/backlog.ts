@@ -47,7 +47,10 @@ import type { SnapshotStage } from './snapshot-stage.ts';
  * up (bench: compat/bench/growth).
  */
 const FILE_BYTES = 1024 * 1024;
-/** Each file takes two syncs, so one at a time may not keep up with the log. More would fill the thread pool. */
+/**
+ * Each file takes two syncs, so one at a time may not keep up with the log. With more, one backlog could fill the
+ * thread pool.
+ */
 const CONCURRENT_WRITES_MAX = 2;
 const LOG_MEMORIES = 16;
 /** The same for the ephemeral class, whose files are in memory. */
@@ -56,7 +59,7 @@ const LOG_MEMORIES_IN_MEMORY = 2;
 const KEEP_LOOK_MS = 100;
 /** Time between two checks whether the follower has acknowledged more, in ms. */
 const SEND_LOOK_MS = 10;
-/** Lost files are resent only after a pause in sending. This limit forces that pause before GRACE_MS ends. */
+/** Lost files are resent only after a pause in sending. To force one in time, keep this below GRACE_MS / AGAIN_MS. */
 const UNACKNOWLEDGED_FILES_MAX = 8;
 /** Times without progress after which the entries are sent again, and after which the backlog ends, in ms. */
 const AGAIN_MS = 1_000;

@@ -63,7 +63,10 @@ export class SnapshotStage {
     await this.#disk.writeFileAtomically(`${this.#directory}/part-${number}`, withChecksum(payload));
   }
 
-  /** For the files of a backlog (backlog.ts), which are deleted with the others. */
+  /**
+   * For the files of a backlog (backlog.ts), which are deleted with the others. They need not survive a crash, but
+   * without the syncs, the p99 of locks is several times as high while a node is away.
+   */
   async addFile(name: string, payload: Uint8Array): Promise<void> {
     await this.#disk.makeDirectory(this.#directory);
     await this.#disk.writeFileAtomically(`${this.#directory}/${name}`, withChecksum(payload));
