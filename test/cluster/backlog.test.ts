@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { Backlog } from '../../src/cluster/snapshots/backlog.ts';
 import { BacklogWindow, UNACKNOWLEDGED_BYTES_MAX } from '../../src/cluster/snapshots/backlog-window.ts';
+import { decodeMessage } from '../../src/raft/codec.ts';
 import { Progress } from '../../src/raft/progress.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
@@ -22,7 +23,8 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
   const follower = new Progress(2, 1, { inflightBytesMax: 1_000 });
   follower.becomeSnapshot(1);
   const files = new Map();
-  const sending = { time, follower, sentMs: -Infinity, isOver: false, isUp: true };
+  const sending = { time, follower, sentMs: -Infinity, isOver: false, isUp: true, sentAfter: [] };
+  let writer;
   const core = {
     term: 1,
     confState,
@@ -36,8 +38,11 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     platform: { clock: time, timers: time },
     log: { info: ignore },
     transport: {
-      begin: () => new ByteWriter(),
-      end: () => (sending.sentMs = time.monotonicMs()),
+      begin: () => (writer = new ByteWriter()),
+      end: () => {
+        sending.sentMs = time.monotonicMs();
+        sending.sentAfter.push(decodeMessage(writer.finishCopy().subarray(4)).index);
+      },
       flush: ignore,
       isBusy: () => time.monotonicMs() < sending.sentMs + 50,
     },
@@ -50,7 +55,7 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
     sharedWindow,
   };
   const backlog = new Backlog(host, { to: 2, index: 0, term: followsSnapshot ? 1 : null });
-  Object.assign(sending, { backlog, window });
+  Object.assign(sending, { backlog, window, replica: host.replica });
   void (followsSnapshot ? backlog.send() : backlog.sendOnReturn()).then(() => (sending.isOver = true));
   return sending;
 }
@@ -58,7 +63,7 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
 describe('a backlog writes two files at a time', () => {
   const startWriting = (stage) => keepEntry({ bytes: 1024 * 1024, appliedIndex: 8, stage });
 
-  it('so that slow syncs do not limit it to one file each', async () => {
+  it('and counts them as kept only when both are written', async () => {
     const ends = [];
     const { time, window } = startWriting({ addFile: () => new Promise((end) => ends.push(end)) });
     await time.pass(200);
@@ -83,14 +88,11 @@ describe('a backlog writes two files at a time', () => {
 });
 
 describe('a backlog whose files are lost on the way', () => {
-  it('sends the first one again, although many others are left', async () => {
-    const [files, read] = [new Map(), []];
-    const readFile = (name) => read.push(name) && files.get(name);
-    const stage = { addFile: files.set.bind(files), readFile };
-    const { time } = keepEntry({ bytes: 1024 * 1024, appliedIndex: 12, followsSnapshot: true, stage });
-    await time.until(() => read.length > 8);
-    assert.equal(files.size, 12);
-    assert.equal(read[8], read[0]);
+  it('sends the first one again, although new ones leave no pause', async () => {
+    const sending = keepEntry({ bytes: 1024 * 1024, followsSnapshot: true });
+    sending.window.configuredBytes = Infinity;
+    for (; !sending.isOver; sending.replica.appliedIndex++) await sending.time.pass(900);
+    assert.ok(sending.sentAfter.filter((index) => index === 0).length > 1);
   });
 });
 

@@ -27,7 +27,7 @@ describe('a hunt', () => {
     );
   });
 
-  it('finds the code that each planted bug changes', () => {
+  it('finds the methods and getters that planted bugs patch on prototypes', () => {
     for (const { name, plant } of plantedBugs) assert.doesNotThrow(() => plant?.()(), name);
   });
 

@@ -10,7 +10,7 @@ export function method<T extends object, K extends keyof T>(
   make: (original: T[K]) => T[K],
 ): Undo {
   const original = prototype[name];
-  if (typeof original !== 'function') throw new Error(`${String(name)} is no method`);
+  if (typeof original !== 'function') throw new Error(`${String(name)} is not a method`);
   prototype[name] = make(original);
   return () => {
     prototype[name] = original;
@@ -23,7 +23,7 @@ export function getter(
   make: (original: (this: object) => unknown) => (this: object) => unknown,
 ): Undo {
   const descriptor = Object.getOwnPropertyDescriptor(prototype, name);
-  if (descriptor?.get === undefined) throw new Error(`${name} is no getter`);
+  if (descriptor?.get === undefined) throw new Error(`${name} is not a getter`);
   Object.defineProperty(prototype, name, { ...descriptor, get: make(descriptor.get as (this: object) => unknown) });
   return () => {
     Object.defineProperty(prototype, name, descriptor);
@@ -40,7 +40,7 @@ export interface Watch {
 export function watched<T extends object>(prototype: T, name: keyof T & string, { before, fulfilled }: Watch): Undo {
   const descriptor = Object.getOwnPropertyDescriptor(prototype, name);
   const original: unknown = descriptor?.value;
-  if (descriptor === undefined || typeof original !== 'function') throw new Error(`${name} is no method`);
+  if (descriptor === undefined || typeof original !== 'function') throw new Error(`${name} is not a method`);
   const watching = function (this: unknown, ...parameters: unknown[]): unknown {
     before?.(...parameters);
     const result: unknown = Reflect.apply(original, this, parameters);
