@@ -7,7 +7,7 @@ import {
   type SnapshotHeader,
 } from '../../src/cluster/snapshots/snapshot-format.ts';
 import { installStaged } from '../../src/cluster/snapshots/staged-data.ts';
-import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, NO_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
@@ -74,7 +74,7 @@ describe('snapshot header', () => {
     const staged = header({
       message: writer.finishCopy(),
       state: encodePartitionState({ ...emptyPartitionState(CONF), holds: { floor: 8, passed: 0, revision: 9 } }),
-      answers: encode(CARRIED_ANSWERS, []),
+      answers: encode(CARRIED_ANSWERS, NO_ANSWERS),
     });
     const installed = await installStaged(
       { group: 3, slots: { first: 0, last: 9 }, storage, isClosed: () => false },

@@ -18,7 +18,7 @@ import {
 import { SnapshotInstaller } from '../../src/cluster/snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../../src/cluster/snapshots/snapshot-sender.ts';
 import { SnapshotStage } from '../../src/cluster/snapshots/snapshot-stage.ts';
-import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, NO_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import type { Engine } from '../../src/partition/replica/engine.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
@@ -295,7 +295,7 @@ function header(
     group: GROUP,
     message: writer.finishCopy(),
     state: change.state ?? encodePartitionState(emptyPartitionState(CONF)),
-    answers: encode(CARRIED_ANSWERS, []),
+    answers: encode(CARRIED_ANSWERS, NO_ANSWERS),
   });
 }
 
@@ -372,7 +372,7 @@ describe('sending a snapshot', () => {
       slots: SLOTS,
       isQuarantined: false,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
-      window: { answersUpTo: () => [], keptInBacklog: new Map() },
+      window: { answersUpTo: () => NO_ANSWERS, keptInBacklog: new Map() },
       data: { sizeOf: () => Promise.resolve(0) },
       core: {
         term: 7,
@@ -485,7 +485,7 @@ describe('a node that closes', () => {
         reportSnapshot: () => assert.fail('the core is at its end'),
       },
       applier: { index: 50, term: 6, state },
-      window: { answersUpTo: () => [], keptInBacklog: new Map() },
+      window: { answersUpTo: () => NO_ANSWERS, keptInBacklog: new Map() },
       data: { sizeOf: () => Promise.resolve(0) },
     } as unknown as Replica;
     bench.replicas.set(GROUP, replica);

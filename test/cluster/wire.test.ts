@@ -37,7 +37,7 @@ import { dataCommands } from '../../src/commands/index.ts';
 import { floorSpec, holdSpec } from '../../src/partition/evaluate/past/hold-specs.ts';
 import { asOfSpecs } from '../../src/partition/evaluate/past/as-of-specs.ts';
 import { participantSpecs } from '../../src/partition/evaluate/steps/participant.ts';
-import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, NO_ANSWERS } from '../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
@@ -330,7 +330,7 @@ async function sideExamples(): Promise<void> {
     group: 2,
     historyFloor: 0,
     state: encodePartitionState(emptyPartitionState(snapshot.confState)),
-    answers: encode(CARRIED_ANSWERS, []),
+    answers: encode(CARRIED_ANSWERS, NO_ANSWERS),
   } as const;
   const channel = Object.assign(channelOver(link), { resume: () => undefined });
   new SnapshotReception(2, channel, {} as never, { admit: () => null } as never).message(

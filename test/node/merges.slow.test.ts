@@ -9,6 +9,7 @@ import type { RunningNode } from '../../src/node/compose.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+import { answersIn } from '../support/answers.ts';
 
 describe('a merge', () => {
   for (const members of [['n1'], THREE]) {
@@ -133,7 +134,9 @@ describe('a merge', () => {
       await scene.until(`${id + 2}: 0-16383`);
       const { reader, window } = scene.replicaAt('n3', id + 2);
       const { requestWindowMs } = window;
-      const counts = reader.carriedAnswers(id + 2).map(({ reply }) => Number(Buffer.from(reply).toString().slice(1)));
+      const counts = answersIn(reader.carriedAnswers(id + 2)).map(({ reply }) =>
+        Number(Buffer.from(reply).toString().slice(1)),
+      );
       writtenMs.forEach((atMs, i) => {
         const ageMs = time.monotonicMs() - atMs;
         const found = counts.filter((count) => count === i + 1).length;

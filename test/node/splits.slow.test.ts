@@ -98,7 +98,7 @@ describe('a split', () => {
     await scene.cluster.time.until(() => replicaAt('n2') !== undefined);
     goOn();
     await scene.cluster.time.until(() => replicaAt('n3') !== undefined);
-    for (const name of THREE) assert.equal(replicaAt(name).reader.carriedAnswers(2).length, KEYS, name);
+    for (const name of THREE) assert.equal(replicaAt(name).reader.carriedAnswers(2).count, KEYS, name);
     await scene.close();
   });
 

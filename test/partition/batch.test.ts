@@ -8,7 +8,8 @@ import { sumOf } from '../../src/base/known-sums.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { putKeyRecords } from '../../src/partition/evaluate/record-writer.ts';
 import { PAGE_BYTES, stringFromBytes } from '../../src/values/string.ts';
-import { decodeAnswers, decodeEntry } from '../../src/partition/records/entry-format.ts';
+import { decodeEntry } from '../../src/partition/records/entry-format.ts';
+import { decodeAnswers } from '../support/answers.ts';
 
 describe('entries of small batches', () => {
   it('keep nothing else in memory, whatever was allocated between them', () => {

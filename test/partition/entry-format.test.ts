@@ -9,13 +9,13 @@ import { Batch } from '../../src/partition/evaluate/batch.ts';
 import {
   ALL_DATABASES,
   answersOf,
-  decodeAnswers,
   decodeEntry,
   decodeHeader,
   decodeLongEntry,
   EXPIRING_COUNTER,
 } from '../../src/partition/records/entry-format.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
+import { decodeAnswers } from '../support/answers.ts';
 
 type Op =
   | {
@@ -194,7 +194,7 @@ describe('log entry', () => {
         const entry = batch.encode();
         batch.reset();
         const ledger = new RequestLedger();
-        ledger.addAll(entry, answersOf(entry), 17);
+        ledger.addAll(answersOf(entry), 17);
         assert.equal(ledger.size, kept.answers.length);
         for (const one of kept.answers) {
           const known = ledger.find(one);

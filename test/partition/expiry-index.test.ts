@@ -9,6 +9,7 @@ import { sealRecord } from '../../src/storage/data/records.ts';
 import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { storedPayload, withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { pack } from '../../src/values/collections/packed.ts';
+import { runOf } from '../support/answers.ts';
 
 const KEY = encodeRecordKey(1, 0, 'k');
 const ELEMENT = encodeElementKey(1, 'id', 'field');
@@ -57,7 +58,11 @@ describe('the expiry index', () => {
   });
 
   it('has no record of carried answers, even if it begins like a key record', () => {
-    const { key, sealed } = carriedAnswersRecord(1, [{ node: 1, epoch: 256, counter: 1, reply: Buffer.of() }], 1);
+    const { key, sealed } = carriedAnswersRecord(
+      1,
+      runOf([{ node: 1, epoch: 256, counter: 1, reply: Buffer.of() }]),
+      1,
+    );
     assert.equal(EXPIRY_INDEX.positionOf(key, sealed ?? assert.fail()), NO_ENTRY);
   });
 });

@@ -292,7 +292,7 @@ export class TestLeader implements LeaderHost {
   fillLedger(ledger: RequestLedger): void {
     this.ledgers++;
     this.entries.forEach((entry, i) => {
-      ledger.addAll(entry, answersOf(entry), i + 1);
+      ledger.addAll(answersOf(entry), i + 1);
     });
   }
 

@@ -10,6 +10,7 @@ import { LogWindow } from '../../src/partition/replica/log-window.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { RequestLedger } from '../../src/partition/records/request-ledger.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
+import { answersIn, runOf } from '../support/answers.ts';
 
 /** The window of a leader whose one follower lacks the entries from `host.wantedFrom` on. */
 function windowOf(host, checkpoint, earlier?: readonly Uint8Array[]): LogWindow {
@@ -46,7 +47,12 @@ describe('window of the log', () => {
     batch.answer(id, Buffer.from('+OK\r\n'));
     const data = batch.encode();
     const core = { firstIndex: 10, lastIndex: 9, entry: (index: number) => ({ index, term: 2, type: 0, data }) };
-    const host = { core, reader: { carriedAnswers: () => [] }, clock: new VirtualTime(), requestWindowMs: 1_000 };
+    const host = {
+      core,
+      reader: { carriedAnswers: () => runOf([]) },
+      clock: new VirtualTime(),
+      requestWindowMs: 1_000,
+    };
     const window = windowOf(host, { index: 9, term: 2 });
     core.lastIndex = 10;
     const ledger = new RequestLedger();
@@ -81,7 +87,7 @@ describe('window of the log', () => {
       const host = {
         core,
         raftLog: { heldBytes: () => 0, stageCompaction: (_: number, { index }) => (disk.firstIndex = index + 1) },
-        reader: { carriedAnswers: () => [] },
+        reader: { carriedAnswers: () => runOf([]) },
         time: { appended: () => undefined },
         clock: time,
         logMemoryBytes: 3 * MB,
@@ -106,7 +112,7 @@ describe('window of the log', () => {
       const ledger = new RequestLedger();
       window.fillLedger(ledger);
       for (let i = 1; i <= 10; i++) assert.equal(String(Buffer.from(ledger.find(idOf(i)).reply)), `:${i}\r\n`);
-      assert.equal(window.answersUpTo(10).length, 10);
+      assert.equal(window.answersUpTo(10).count, 10);
     });
 
     it('stay on the disk, and count against the limit of the log, until no request can be repeated', async () => {
@@ -264,7 +270,7 @@ describe('window of the log', () => {
         group: 1,
         core: { firstIndex: 10, lastIndex: 9, logBytes: 0 },
         raftLog: { stageReset: () => undefined, heldBytes: () => 0 },
-        reader: { carriedAnswers: () => answers },
+        reader: { carriedAnswers: () => runOf(answers) },
         clock: time,
         logMemoryBytes: 0,
         requestWindowMs: WINDOW_MS,
@@ -277,7 +283,7 @@ describe('window of the log', () => {
       const ledger = new RequestLedger();
       window.fillLedger(ledger);
       const isInLedger = ledger.find(carried) !== undefined;
-      assert.equal(window.answersUpTo(9).length > 0, isInLedger, 'what is answered is passed on, and nothing else');
+      assert.equal(window.answersUpTo(9).count > 0, isInLedger, 'what is answered is passed on, and nothing else');
       return isInLedger;
     }
 
@@ -294,7 +300,7 @@ describe('window of the log', () => {
       const batch = new Batch();
       batch.answer(carried, carried.reply);
       const { time, window } = opened([], [batch.encode()]);
-      assert.deepEqual(window.answersUpTo(9), [carried]);
+      assert.deepEqual(answersIn(window.answersUpTo(9)), [carried]);
       await time.pass(WINDOW_MS);
       assert.ok(knows(window));
       await time.pass(1);

@@ -5,7 +5,7 @@ import { strict as assert } from 'node:assert';
 import fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
-import { CARRIED_ANSWERS } from '../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, cutRun, joinRuns } from '../../src/partition/records/carried-answers.ts';
 import { afterSwap, UNSWAPPED } from '../../src/partition/records/databases.ts';
 import type { DecodedEntry } from '../../src/partition/records/entry-format.ts';
 import {
@@ -21,6 +21,7 @@ import {
 import { encodeConfState } from '../../src/raft/conf-codec.ts';
 import { DATABASE_COUNT, LOCK_NAMESPACE, NAMESPACE_COUNT, ONCE_NAMESPACE } from '../../src/values/value.ts';
 import { confState } from '../raft/arbitrary.ts';
+import { answersIn, runOf } from '../support/answers.ts';
 
 const MEMBERS = { voters: [1, 2, 3], votersOutgoing: [4], learners: [5], learnersNext: [] };
 const NOTHING: DecodedEntry = {
@@ -258,19 +259,33 @@ describe('partition state', () => {
 describe('carried answers', () => {
   it('have these bytes', () => {
     const answers = [{ node: 3, epoch: 0x66, counter: 0x77, reply: Buffer.from('+OK') }];
-    const bytes = encode(CARRIED_ANSWERS, answers);
+    const bytes = encode(CARRIED_ANSWERS, runOf(answers));
     assert.equal(
       Buffer.from(bytes).toString('hex'),
       '01010000000300000066000000000000007700000000000000030000002b4f4b',
     );
     assert.deepEqual(
-      decode(CARRIED_ANSWERS, bytes).map(({ reply, ...id }) => ({ ...id, reply: Buffer.from(reply) })),
+      answersIn(decode(CARRIED_ANSWERS, bytes)).map(({ reply, ...id }) => ({ ...id, reply: Buffer.from(reply) })),
       answers,
     );
   });
 
+  it('can be divided after any answer, and joined again', () => {
+    const answers = ['', '+OK', ':12345'].map((text, i) => ({
+      node: 3,
+      epoch: 1,
+      counter: i,
+      reply: Buffer.from(text),
+    }));
+    for (let count = 0; count <= answers.length + 1; count++) {
+      const runs = cutRun(runOf(answers), count);
+      assert.deepEqual(runs, [runOf(answers.slice(0, count)), runOf(answers.slice(count))]);
+      assert.deepEqual(joinRuns(runs), runOf(answers));
+    }
+  });
+
   it('are refused by name wherever they are cut', () => {
-    const bytes = encode(CARRIED_ANSWERS, [{ node: 3, epoch: 1, counter: 2, reply: Buffer.from('+OK') }]);
+    const bytes = encode(CARRIED_ANSWERS, runOf([{ node: 3, epoch: 1, counter: 2, reply: Buffer.from('+OK') }]));
     for (let length = 0; length < bytes.length; length++) {
       assert.throws(() => decode(CARRIED_ANSWERS, bytes.slice(0, length)), KahunaError);
     }

@@ -9,10 +9,10 @@
  */
 import { crc32 } from '../../src/base/checksum.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
-import { decodeAnswers } from '../../src/partition/records/entry-format.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { BLANK_CONF, isVoterOf } from '../../src/raft/membership.ts';
 import type { ConfState } from '../../src/raft/types.ts';
+import { decodeAnswers } from '../support/answers.ts';
 
 interface Seen {
   readonly replica: Replica;

@@ -5,8 +5,8 @@
 import type { LogIndex } from '../../base/ids.ts';
 import { ReplicaDamaged } from '../../partition/damage.ts';
 import type { PartitionTime } from '../../partition/partition-time.ts';
-import type { AnswerGeneration } from '../../partition/records/carried-answers.ts';
-import type { RecordedAnswer } from '../../partition/records/entry-format.ts';
+import { type AnswerGeneration, cutRun, joinRuns } from '../../partition/records/carried-answers.ts';
+import type { AnswerRun } from '../../partition/records/entry-format.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { RecoveredGroup } from '../../storage/log/types.ts';
 
@@ -20,7 +20,7 @@ export interface InheritedState {
 }
 
 export interface HandedAnswers {
-  readonly answers: readonly RecordedAnswer[];
+  readonly answers: AnswerRun;
   readonly generations: readonly AnswerGeneration[];
 }
 
@@ -33,24 +33,23 @@ export interface HandedAnswers {
  * would double them.
  */
 export function answersToHandOn(parts: readonly (readonly [Replica, LogIndex])[]): HandedAnswers | null {
-  const kept = new Map<AnswerGeneration, readonly RecordedAnswer[]>();
+  const kept = new Map<AnswerGeneration, AnswerRun>();
   for (const [{ window, clock }, index] of parts) {
-    const answers = intactAnswers(window, index);
+    let answers = intactAnswers(window, index);
     if (answers === null) return null;
     const nowMs = clock.monotonicMs();
-    let at = 0;
     // Read after the answers, so that if inherited answers expire in between, too many are kept rather than too few.
     for (const generation of window.carriedGenerations) {
-      if (nowMs - generation.sinceMs <= window.requestWindowMs)
-        kept.set(generation, answers.slice(at, at + generation.count));
-      at += generation.count;
+      const [inherited, others] = cutRun(answers, generation.count);
+      if (nowMs - generation.sinceMs <= window.requestWindowMs) kept.set(generation, inherited);
+      answers = others;
     }
-    if (answers.length > at) kept.set({ count: answers.length - at, sinceMs: nowMs }, answers.slice(at));
+    if (answers.count > 0) kept.set({ count: answers.count, sinceMs: nowMs }, answers);
   }
-  return { answers: [...kept.values()].flat(), generations: [...kept.keys()] };
+  return { answers: joinRuns([...kept.values()]), generations: [...kept.keys()] };
 }
 
-function intactAnswers(window: Replica['window'], index: LogIndex): readonly RecordedAnswer[] | null {
+function intactAnswers(window: Replica['window'], index: LogIndex): AnswerRun | null {
   try {
     return window.answersUpTo(index);
   } catch (error) {

@@ -6,14 +6,13 @@ import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
-import { decode, encode } from '../../base/schema.ts';
-import { CARRIED_ANSWERS, carriedAnswersKey } from '../../partition/records/carried-answers.ts';
+import { decode } from '../../base/schema.ts';
+import { CARRIED_ANSWERS, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
-import { sealRecord } from '../../storage/data/records.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import { bytesOf, SNAPSHOT_PURPOSES } from './snapshot-format.ts';
 import type { SnapshotStage, StagedSnapshot } from './snapshot-stage.ts';
@@ -52,10 +51,8 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
     [records] = await Promise.all([read(chunk + 1), writing]).finally(() => writing);
   }
   await install.finish({ index, term, state });
-  const answers = encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, staged.header.answers));
-  const key = carriedAnswersKey(group);
-  const timestamp = decodePartitionState(state).lastTimestamp;
-  const change = { key, sealed: sealRecord(key, timestamp, answers), timestamp, replaces: 0 };
+  const answers = decode(CARRIED_ANSWERS, staged.header.answers);
+  const change = carriedAnswersRecord(group, answers, decodePartitionState(state).lastTimestamp);
   await new Promise<void>((resolve) => {
     data.apply(group, [change], { index, term, state }, resolve);
   });

@@ -53,6 +53,12 @@ export const RECORDED_ANSWERS: s.Schema<readonly RecordedAnswer[]> = s.list(
   s.u32,
 );
 
+/** Answers as an entry encodes them. A partition keeps up to a million, which are too many for an object each. */
+export interface AnswerRun {
+  readonly count: number;
+  readonly bytes: Uint8Array;
+}
+
 export interface FlushChange {
   /** A namespace, or ALL_DATABASES. */
   readonly namespace: number;
@@ -233,27 +239,21 @@ export function isLastOfTerm(data: Uint8Array): boolean {
   return (op === CHANGE_OPS.split || op === CHANGE_OPS.freeze) && getU32(data, lengthAt) > 0;
 }
 
-/** The answers in an entry; their bytes share memory with it. */
-export function decodeAnswers(data: Uint8Array): readonly RecordedAnswer[] {
-  return s.decode(RECORDED_ANSWERS, data.subarray(answersOf(data).offset - 4));
-}
-
 /** Size of an answer before its reply; request-ledger.ts parses it without creating objects. */
 export const ANSWER_HEADER_BYTES = 24;
 
-/** The offset of an entry's first answer, after their count. */
-export function answersOf(data: Uint8Array): { readonly offset: number; readonly count: number } {
+/** The answers in an entry; their bytes share memory with it. */
+export function answersOf(data: Uint8Array): AnswerRun {
   const reader = new ByteReader(data);
   readHeader(reader);
   reader.skip(reader.u8() * 5);
   reader.skip(reader.u32());
-  const count = reader.u32();
-  return { offset: reader.position, count };
+  return { count: reader.u32(), bytes: reader.rest() };
 }
 
 /** A copy of an entry's data that has its answers, but no changes. */
 export function withAnswersOnly(data: Uint8Array): Uint8Array {
-  const answers = data.subarray(answersOf(data).offset - 4);
+  const answers = data.subarray(-answersOf(data).bytes.length - 4);
   // No count changes, and no bytes of changes.
   const answersAt = COUNT_CHANGES_AT + 1 + 4;
   const copy = new Uint8Array(answersAt + answers.length);

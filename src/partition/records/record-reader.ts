@@ -16,7 +16,7 @@ import type { Namespace, Value } from '../../values/value.ts';
 import { isDamage, ReplicaDamaged } from '../damage.ts';
 import { SYNCHRONOUS_PAGES_MAX } from '../limits.ts';
 import { readCarriedAnswers } from './carried-answers.ts';
-import type { RecordedAnswer } from './entry-format.ts';
+import type { AnswerRun } from './entry-format.ts';
 import { elementPayload, missingPage, pageKeysIn, pageKeyUnder, pagesIdOf, pageUnder } from './subrecords.ts';
 import type { KeyName } from './transaction-parts.ts';
 
@@ -143,7 +143,7 @@ export class RecordReader {
   }
 
   /** Answers that came with a snapshot and may still be requested. */
-  carriedAnswers(group: GroupId): readonly RecordedAnswer[] {
+  carriedAnswers(group: GroupId): AnswerRun {
     try {
       return readCarriedAnswers(this.#data, group);
     } catch (error) {

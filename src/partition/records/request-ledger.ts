@@ -12,7 +12,7 @@
  */
 import { getU32, getU64 } from '../../base/bytes.ts';
 import type { LogIndex } from '../../base/ids.ts';
-import { ANSWER_HEADER_BYTES, type RecordedAnswer, type RequestId } from './entry-format.ts';
+import { ANSWER_HEADER_BYTES, type AnswerRun, type RecordedAnswer, type RequestId } from './entry-format.ts';
 
 /** Stands for an offset if the bytes are the answer itself. */
 const WHOLE = -1;
@@ -38,16 +38,15 @@ export class RequestLedger {
     return this.#offsets.length;
   }
 
-  /** Adds `count` answers that are in `entry` from `offset` on. The entry must not change. */
-  addAll(entry: Uint8Array, at: { readonly offset: number; readonly count: number }, index: LogIndex): void {
-    let { offset } = at;
-    for (let left = at.count; left > 0; left--) {
-      const counters = this.#countersOf(getU32(entry, offset), getU64(entry, offset + 4));
-      counters.set(getU64(entry, offset + 12), this.#offsets.length);
-      this.#entries.push(entry);
+  /** The bytes must not change. */
+  addAll({ count, bytes }: AnswerRun, index: LogIndex): void {
+    for (let left = count, offset = 0; left > 0; left--) {
+      const counters = this.#countersOf(getU32(bytes, offset), getU64(bytes, offset + 4));
+      counters.set(getU64(bytes, offset + 12), this.#offsets.length);
+      this.#entries.push(bytes);
       this.#offsets.push(offset + ANSWER_HEADER_BYTES);
       this.#indices.push(index);
-      offset += ANSWER_HEADER_BYTES + getU32(entry, offset + 20);
+      offset += ANSWER_HEADER_BYTES + getU32(bytes, offset + 20);
     }
   }
 

@@ -25,8 +25,8 @@ import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import { LOG_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
-import type { AnswerGeneration } from '../records/carried-answers.ts';
-import { answersOf, decodeAnswers, decodeHeader, type RecordedAnswer } from '../records/entry-format.ts';
+import { type AnswerGeneration, joinRuns, NO_ANSWERS } from '../records/carried-answers.ts';
+import { type AnswerRun, answersOf, decodeHeader } from '../records/entry-format.ts';
 import type { RecordReader } from '../records/record-reader.ts';
 import type { RequestLedger } from '../records/request-ledger.ts';
 import type { LogBudget } from '../leader/flow/log-budget.ts';
@@ -148,18 +148,16 @@ export class LogWindow {
   // Answers that may still be asked for
 
   fillLedger(ledger: RequestLedger): void {
-    for (const answer of this.#carriedAnswers()) ledger.add(answer, 0);
-    for (const data of this.#answersBeforeLog()) ledger.addAll(data, answersOf(data), 0);
-    for (const { data, index } of this.#answering(this.#host.core.lastIndex))
-      ledger.addAll(data, answersOf(data), index);
+    ledger.addAll(this.#carriedAnswers(), 0);
+    for (const data of this.#answersBeforeLog()) ledger.addAll(answersOf(data), 0);
+    for (const { data, index } of this.#answering(this.#host.core.lastIndex)) ledger.addAll(answersOf(data), index);
   }
 
   /** Answers in entries up to `index`, and those that came with the last snapshot. */
-  answersUpTo(index: LogIndex): readonly RecordedAnswer[] {
-    const answers = [...this.#carriedAnswers()];
-    for (const data of this.#answersBeforeLog()) answers.push(...decodeAnswers(data));
-    for (const { data } of this.#answering(index)) answers.push(...decodeAnswers(data));
-    return answers;
+  answersUpTo(index: LogIndex): AnswerRun {
+    const runs = [this.#carriedAnswers(), ...this.#answersBeforeLog().map(answersOf)];
+    for (const { data } of this.#answering(index)) runs.push(answersOf(data));
+    return joinRuns(runs);
   }
 
   /** Entries up to `last` whose answers may still be requested. */
@@ -174,8 +172,8 @@ export class LogWindow {
    * Answers that came with the last snapshot, as long as they may still be requested; later snapshots need not contain
    * them.
    */
-  #carriedAnswers(): readonly RecordedAnswer[] {
-    return this.#areCarriedOld() ? [] : this.#host.reader.carriedAnswers(this.#host.group);
+  #carriedAnswers(): AnswerRun {
+    return this.#areCarriedOld() ? NO_ANSWERS : this.#host.reader.carriedAnswers(this.#host.group);
   }
 
   /** The generations with which `answersUpTo` begins, in order; empty if they are not known. */

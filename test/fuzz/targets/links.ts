@@ -7,7 +7,7 @@ import { silentLogger } from '../../../src/base/log.ts';
 import { encode } from '../../../src/base/schema.ts';
 import { SNAPSHOT_END, SNAPSHOT_HEADER, SNAPSHOT_PURPOSES } from '../../../src/cluster/snapshots/snapshot-format.ts';
 import { firstMembers } from '../../../src/cluster/topology.ts';
-import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, NO_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { emptyPartitionState, encodePartitionState } from '../../../src/partition/records/partition-state.ts';
 import { decodeMessage } from '../../../src/raft/codec.ts';
 import { draftMessage, isFromLeader } from '../../../src/raft/messages.ts';
@@ -240,7 +240,7 @@ function snapshotParts(): Buffer {
     historyFloor: 0,
     message: raftBytes(raft),
     state: encodePartitionState(emptyPartitionState(conf)),
-    answers: encode(CARRIED_ANSWERS, []),
+    answers: encode(CARRIED_ANSWERS, NO_ANSWERS),
   });
   return Buffer.concat([
     part(TO_SNAPSHOT, Buffer.alloc(0)),

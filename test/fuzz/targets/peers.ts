@@ -8,7 +8,7 @@ import { readAnswer, readRequest, writeAnswer, writeRequest } from '../../../src
 import type { DataCommand } from '../../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../../src/commands/index.ts';
 import { Job } from '../../../src/partition/evaluate/job.ts';
-import { CARRIED_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
+import { CARRIED_ANSWERS, NO_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import {
   decodePartitionState,
   emptyPartitionState,
@@ -23,6 +23,7 @@ import { EncodedReply } from '../../../src/resp/reply.ts';
 import { CHALLENGE, HELLO, PURPOSES } from '../../../src/transport/handshake.ts';
 import { messageTargets } from './messages.ts';
 import { codecTarget } from './round-trip.ts';
+import { runOf } from '../../support/answers.ts';
 
 const CONF = { voters: [1, 2, 3], votersOutgoing: [1, 2], learners: [4], learnersNext: [] };
 const CHANGE = {
@@ -208,8 +209,8 @@ export const peerTargets = [
     name: 'carried-answers',
     about: 'answers that a snapshot brings along',
     seeds: () => [
-      encode(CARRIED_ANSWERS, [{ node: 1, epoch: 2, counter: 3, reply: Buffer.from(':1\r\n') }]),
-      encode(CARRIED_ANSWERS, []),
+      encode(CARRIED_ANSWERS, runOf([{ node: 1, epoch: 2, counter: 3, reply: Buffer.from(':1\r\n') }])),
+      encode(CARRIED_ANSWERS, NO_ANSWERS),
     ],
     again: (input) => encode(CARRIED_ANSWERS, decode(CARRIED_ANSWERS, input)),
   }),

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { crc32 } from '../../../src/base/checksum.ts';
-import { decodeAnswers, decodeEntry } from '../../../src/partition/records/entry-format.ts';
+import { decodeEntry } from '../../../src/partition/records/entry-format.ts';
 import { putPieces, visitPiece } from '../../../src/storage/data/change-pieces.ts';
 import {
   decodeRecordKey,
@@ -48,6 +48,7 @@ import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
 import { indexParts } from './indexes.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
+import { decodeAnswers } from '../../support/answers.ts';
 
 const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
 const RENAMED_HEAD = {

@@ -1,6 +1,7 @@
 /** Bugs in how two partitions are merged. */
 import { NodeReplicas } from '../../../src/cluster/node/node-replicas.ts';
 import { LeaderState } from '../../../src/partition/leader/leader-state.ts';
+import { NO_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { Engine } from '../../../src/partition/replica/engine.ts';
 import { LogWindow } from '../../../src/partition/replica/log-window.ts';
 import { aimed, counting, type PlantedBug } from './bug.ts';
@@ -34,7 +35,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merged partition does not know what its parts have answered',
-    plant: () => method(LogWindow.prototype, 'answersUpTo', () => () => []),
+    plant: () => method(LogWindow.prototype, 'answersUpTo', () => () => NO_ANSWERS),
     options: aimed({
       ...merging,
       workloads: ['counter'],

@@ -1,5 +1,6 @@
 /** Bugs in how a partition is split. */
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
+import { NO_ANSWERS } from '../../../src/partition/records/carried-answers.ts';
 import { Leadership } from '../../../src/partition/leader/leadership.ts';
 import { Relocations } from '../../../src/partition/leader/relocations.ts';
 import { LogWindow } from '../../../src/partition/replica/log-window.ts';
@@ -51,7 +52,7 @@ export const SPLIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a new partition does not know what was answered before',
-    plant: () => method(LogWindow.prototype, 'answersUpTo', () => () => []),
+    plant: () => method(LogWindow.prototype, 'answersUpTo', () => () => NO_ANSWERS),
     options: aimed({
       ...splitting,
       workloads: ['counter'],
