@@ -17,6 +17,7 @@
  *         7 split  u32 bytes | SPLIT
  *         8 freeze u32 the group that is to get the slots | u64 term (merges.ts)
  *   u32 number of answers, then each: u32 node | u64 boot epoch | u64 counter | u32 bytes | encoded reply
+ *       Nothing may follow them, because the answers of several entries are joined without being parsed.
  *
  * Everything little-endian. Keys and records are in their final stored form, so that a follower hands slices of the
  * entry to LevelDB without looking into them. The numbers above are on disk and on the wire: append-only.
@@ -53,7 +54,7 @@ export const RECORDED_ANSWERS: s.Schema<readonly RecordedAnswer[]> = s.list(
   s.u32,
 );
 
-/** Answers as an entry encodes them. A partition keeps up to a million, which are too many for an object each. */
+/** Consecutive answers, encoded as in an entry. A partition keeps up to a million: too many for an object each. */
 export interface AnswerRun {
   readonly count: number;
   readonly bytes: Uint8Array;
@@ -239,7 +240,7 @@ export function isLastOfTerm(data: Uint8Array): boolean {
   return (op === CHANGE_OPS.split || op === CHANGE_OPS.freeze) && getU32(data, lengthAt) > 0;
 }
 
-/** Size of an answer before its reply; request-ledger.ts parses it without creating objects. */
+/** Size of an answer before its reply. */
 export const ANSWER_HEADER_BYTES = 24;
 
 /** The answers in an entry; their bytes share memory with it. */

@@ -26,7 +26,7 @@ export interface KnownAnswer {
 export class RequestLedger {
   /** By node and boot: count → position in the arrays below. */
   readonly #positions = new Map<string, Map<number, number>>();
-  readonly #entries: Uint8Array[] = [];
+  readonly #bytes: Uint8Array[] = [];
   readonly #offsets: number[] = [];
   readonly #indices: LogIndex[] = [];
   /** The origin of the last look-up: consecutive answers usually have the same one. */
@@ -38,12 +38,12 @@ export class RequestLedger {
     return this.#offsets.length;
   }
 
-  /** The bytes must not change. */
+  /** Adds the answers without copying them, so their bytes must not change. */
   addAll({ count, bytes }: AnswerRun, index: LogIndex): void {
     for (let left = count, offset = 0; left > 0; left--) {
       const counters = this.#countersOf(getU32(bytes, offset), getU64(bytes, offset + 4));
       counters.set(getU64(bytes, offset + 12), this.#offsets.length);
-      this.#entries.push(bytes);
+      this.#bytes.push(bytes);
       this.#offsets.push(offset + ANSWER_HEADER_BYTES);
       this.#indices.push(index);
       offset += ANSWER_HEADER_BYTES + getU32(bytes, offset + 20);
@@ -53,19 +53,19 @@ export class RequestLedger {
   /** Adds one answer whose entry is not written yet. `reply` is kept. */
   add(answer: RecordedAnswer, index: LogIndex): void {
     this.#countersOf(answer.node, answer.epoch).set(answer.counter, this.#offsets.length);
-    this.#entries.push(answer.reply);
+    this.#bytes.push(answer.reply);
     this.#offsets.push(WHOLE);
     this.#indices.push(index);
   }
 
   find(id: RequestId): KnownAnswer | undefined {
     const position = this.#positions.get(originOf(id.node, id.epoch))?.get(id.counter);
-    const entry = position === undefined ? undefined : this.#entries[position];
-    if (position === undefined || entry === undefined) return undefined;
+    const bytes = position === undefined ? undefined : this.#bytes[position];
+    if (position === undefined || bytes === undefined) return undefined;
     const index = this.#indices[position] ?? 0;
     const offset = this.#offsets[position] ?? 0;
-    if (offset === WHOLE) return { index, reply: entry.slice() };
-    return { index, reply: entry.slice(offset, offset + getU32(entry, offset - 4)) };
+    if (offset === WHOLE) return { index, reply: bytes.slice() };
+    return { index, reply: bytes.slice(offset, offset + getU32(bytes, offset - 4)) };
   }
 
   #countersOf(node: number, epoch: number): Map<number, number> {

@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { crc32 } from '../../../src/base/checksum.ts';
-import { decodeEntry } from '../../../src/partition/records/entry-format.ts';
+import { cutRun } from '../../../src/partition/records/carried-answers.ts';
+import { answersOf, decodeEntry } from '../../../src/partition/records/entry-format.ts';
 import { putPieces, visitPiece } from '../../../src/storage/data/change-pieces.ts';
 import {
   decodeRecordKey,
@@ -48,7 +49,6 @@ import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
 import { indexParts } from './indexes.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
-import { decodeAnswers } from '../../support/answers.ts';
 
 const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
 const RENAMED_HEAD = {
@@ -213,9 +213,8 @@ const logEntry: FuzzTarget = {
         assert.equal(key.buffer, input.buffer);
         assert.ok(key.length + (sealed?.length ?? 0) <= input.length);
       }
-      const answers = refusedOr(() => decodeAnswers(input)) ?? [];
-      const bytes = answers.reduce((sum, { reply }) => sum + reply.length, 0);
-      assert.ok(bytes <= input.length);
+      const [answers] = refusedOr(() => cutRun(answersOf(input), Infinity)) ?? [];
+      assert.ok((answers?.bytes.length ?? 0) <= input.length);
     },
   }),
 };
