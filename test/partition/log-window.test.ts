@@ -16,6 +16,7 @@ import { answersIn, runOf } from '../support/answers.ts';
 function windowOf(host, checkpoint, earlier?: readonly Uint8Array[]): LogWindow {
   host.core.confState = { voters: [1, 2], votersOutgoing: [], learners: [] };
   host.core.followers = () => [{ id: 2, isThere: true, wantedFrom: host.wantedFrom ?? Number.POSITIVE_INFINITY }];
+  host.core.appliedIndex ??= host.core.lastIndex;
   host.budget = new LogBudget(memorySharesOf(0));
   return new LogWindow(host, checkpoint, earlier);
 }
@@ -141,6 +142,13 @@ describe('window of the log', () => {
       await time.pass(400);
       window.compact();
       assert.deepEqual([core.firstIndex, disk.firstIndex], [11, 11]);
+    });
+
+    it('stay in memory until the core knows that they are applied', () => {
+      const { window, core } = opened();
+      core.appliedIndex = 4;
+      window.compact();
+      assert.equal(core.firstIndex, 5);
     });
 
     it('stay in memory if a connected follower lacks them', () => {
