@@ -27,6 +27,12 @@ describe('rate limits and updates of sequences', () => {
     assert.equal(await remaining('k'), 1);
   });
 
+  it('are not mistaken for locks', async () => {
+    scene = await Scene.start();
+    await last(limitOf('limit'));
+    assert.deepEqual([await last('KAHUNA.LOCK BREAK limit'), await remaining('limit')], [0, 1]);
+  });
+
   it('need the right to write the name', async () => {
     scene = await Scene.start();
     await last('KAHUNA.SEQ CREATE own', 'ACL SETUSER ada on >secret ~own %R~seen +@kahuna', 'AUTH ada secret');

@@ -1,6 +1,7 @@
 /** The setting `lock-keys`: glob patterns that say which keys are the locks of libraries. */
 import { compileGlob } from '../../resp/glob.ts';
 import { hasTokens, type MarkedKey } from '../../values/lock-marks.ts';
+import { isThrottleState } from '../throttle/throttle.ts';
 
 type Settings = { readonly 'lock-keys': string };
 export type LockKeys = (key: string) => boolean;
@@ -22,11 +23,18 @@ export function anyOfPatterns(patterns: string): LockKeys {
   return (key) => globs.some((matches) => matches(key));
 }
 
-type KeyState = Omit<MarkedKey, 'value'>;
+type KeyState = Omit<MarkedKey, 'value'> & { readonly value: unknown };
 
-/** True if a key in this state is listed as a lock: by the setting, or else by its lock hint and its TTL. */
-export function isListedKey(lockKeys: LockKeys | null, key: string, { lockMark, expiresAtMs }: KeyState): boolean {
-  return lockKeys?.(key) ?? (lockMark?.hasHint === true && expiresAtMs !== 0);
+/**
+ * True if a key in this state is listed as a lock: by the setting, or else by its lock hint and its TTL. A rate limit
+ * has the hint only so that it is not evicted.
+ */
+export function isListedKey(
+  lockKeys: LockKeys | null,
+  key: string,
+  { value, lockMark, expiresAtMs }: KeyState,
+): boolean {
+  return lockKeys?.(key) ?? (lockMark?.hasHint === true && expiresAtMs !== 0 && !isThrottleState(value));
 }
 
 /** True if it is listed as a lock, or if one of its owners has a token. */

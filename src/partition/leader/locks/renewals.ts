@@ -33,7 +33,7 @@ const VAIN_READS_MAX = 16;
 /** The locks to consider: all, only those in memory, or only those in memory that a new request could still renew. */
 type Scope = 'any' | 'resident' | 'residentInTime';
 
-type Found = Parameters<typeof isLockKey>[2] & { readonly value: unknown };
+type Found = Parameters<typeof isLockKey>[2];
 
 export class Renewals {
   readonly #view: EvaluationView;
