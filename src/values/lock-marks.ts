@@ -25,7 +25,7 @@ export interface KeyToken {
 }
 
 export interface LockMark {
-  /** The *lock hint*: the key is probably a lock, so it is listed as one and is not evicted. It validates no token. */
+  /** The *lock hint*: the key is probably a lock, or is a rate limit, so it is not evicted. It validates no token. */
   readonly hasHint: boolean;
   /**
    * Null if the record states none. A lock from before cluster version 6 has its token in the record of its name

@@ -30,7 +30,8 @@ describe('rate limits and updates of sequences', () => {
   it('are not mistaken for locks', async () => {
     scene = await Scene.start();
     await last(limitOf('limit'));
-    assert.deepEqual([await last('KAHUNA.LOCK BREAK limit'), await remaining('limit')], [0, 1]);
+    for (const words of ['PING', 'PEXPIRE limit 9000000', 'CONFIG SET lock-keys lim*', 'PEXPIRE limit 8000000'])
+      assert.deepEqual([await last(words, 'KAHUNA.LOCK BREAK limit'), await remaining('limit')], [0, 1], words);
   });
 
   it('need the right to write the name', async () => {

@@ -32,7 +32,7 @@ import type { KeyRef } from '../collections/elements.ts';
 import { look } from '../framework/lookup.ts';
 import type { PutOptions, View } from '../framework/view.ts';
 import { liveGrants } from './grants.ts';
-import { isLockKey, lockKeysOf } from './lock-keys.ts';
+import { isLockKey, isRateLimit, lockKeysOf } from './lock-keys.ts';
 import { expectRecord, highestToken, peekLock } from './lock-tokens.ts';
 
 export interface ValueWrite extends KeyRef, PutOptions {
@@ -58,7 +58,7 @@ export function markOfWrite(view: View, write: ValueWrite): LockMark {
   }
   const getsHint = write.hasLockHint === true && !left.hasHint && mayHaveHint(value);
   const mark = getsHint ? statedMark(view, markOf(true, left.tokens)) : left;
-  if (issuesTokens === false || key === '' || view.ephemeral !== undefined) return mark;
+  if (issuesTokens === false || key === '' || view.ephemeral !== undefined || isRateLimit(value, left)) return mark;
   const lockKeys = lockKeysOf(view.encodingLimits);
   const isClaimed = issuesTokens === true || write.hasLockHint === true || mark.hasHint || hasTokens(mark);
   if (!(lockKeys?.(key) ?? (isClaimed && expiresAtMs !== 0))) return mark;

@@ -1,6 +1,6 @@
 /** The setting `lock-keys`: glob patterns that say which keys are the locks of libraries. */
 import { compileGlob } from '../../resp/glob.ts';
-import { hasTokens, type MarkedKey } from '../../values/lock-marks.ts';
+import { hasTokens, type LockMark, type MarkedKey } from '../../values/lock-marks.ts';
 import { isThrottleState } from '../throttle/throttle.ts';
 
 type Settings = { readonly 'lock-keys': string };
@@ -25,16 +25,15 @@ export function anyOfPatterns(patterns: string): LockKeys {
 
 type KeyState = Omit<MarkedKey, 'value'> & { readonly value: unknown };
 
-/**
- * True if a key in this state is listed as a lock: by the setting, or else by its lock hint and its TTL. A rate limit
- * has the hint only so that it is not evicted.
- */
-export function isListedKey(
-  lockKeys: LockKeys | null,
-  key: string,
-  { value, lockMark, expiresAtMs }: KeyState,
-): boolean {
-  return lockKeys?.(key) ?? (lockMark?.hasHint === true && expiresAtMs !== 0 && !isThrottleState(value));
+/** A rate limit has the lock hint only so that it is not evicted. */
+export function isRateLimit(value: unknown, mark: LockMark | undefined): boolean {
+  return mark?.hasHint === true && !hasTokens(mark) && isThrottleState(value);
+}
+
+/** True if a key in this state is listed as a lock: by the setting, or else by its lock hint and its TTL. */
+export function isListedKey(lockKeys: LockKeys | null, key: string, state: KeyState): boolean {
+  const { value, lockMark, expiresAtMs } = state;
+  return (lockKeys?.(key) ?? (lockMark?.hasHint === true && expiresAtMs !== 0)) && !isRateLimit(value, lockMark);
 }
 
 /** True if it is listed as a lock, or if one of its owners has a token. */

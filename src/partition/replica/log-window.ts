@@ -303,10 +303,10 @@ export class LogWindow {
   }
 
   /**
-   * Last entry that no replay needs. The applier is behind the core after a rebuild, and ahead of it if a batch has
-   * ended during a suspension.
+   * Last entry that is checkpointed, and that both the applier and the core count as applied. The applier is behind
+   * after a rebuild, and ahead if a batch has ended during a suspension.
    */
-  #lastSettled(): LogIndex {
+  #lastCompactable(): LogIndex {
     const { core, applier } = this.#host;
     return Math.min(this.#checkpoint.index, applier.index, core.appliedIndex);
   }
@@ -315,7 +315,7 @@ export class LogWindow {
     const { core } = this.#host;
     const keepsFiles = this.#keepsFiles();
     if (!this.isLong && !keepsFiles) return false;
-    const upTo = Math.min(this.#lastSettled(), this.#start() - 1);
+    const upTo = Math.min(this.#lastCompactable(), this.#start() - 1);
     const last = this.isLong ? this.#endOfExcess(Math.min(upTo, this.#lastUnwanted())) : 0;
     const dropped = { index: keepsFiles ? upTo : last, term: core.termAt(keepsFiles ? upTo : last) };
     if (last > 0) this.#dropFromMemory(last);
@@ -325,7 +325,7 @@ export class LogWindow {
   #maybeShed(): void {
     const { core, clock } = this.#host;
     if (this.excessBytes <= Math.max(this.keepBytes, SHED_EXCESS_BYTES_MIN)) return;
-    const last = this.#endOfExcess(Math.min(this.#lastSettled(), this.#wantedFrom() - 1));
+    const last = this.#endOfExcess(Math.min(this.#lastCompactable(), this.#wantedFrom() - 1));
     if (last === 0) return;
     const entries = Array.from({ length: last + 1 - core.firstIndex }, (_, i) => this.#entry(core.firstIndex + i));
     this.#shed.add(entries, Math.min(clock.monotonicMs(), this.#appendedBy(last)));
