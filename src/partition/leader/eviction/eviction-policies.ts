@@ -11,8 +11,7 @@ import {
   type FrequencySettings,
 } from '../../../commands/framework/access-frequency.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
-import { type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
-import { isThrottleState } from '../../../commands/throttle/throttle.ts';
+import { isRateLimit, type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
@@ -56,7 +55,7 @@ export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): 
 
 /** True for a lock, and for the state of a rate limit, which also has the lock hint because it must stay exact. */
 export function isProtected({ lockKeys }: EvictionPolicy, { key, value, lockMark }: KeyFacts): boolean {
-  return lockKeys === null ? lockMark.hasHint : lockKeys(key) || (lockMark.hasHint && isThrottleState(value));
+  return lockKeys === null ? lockMark.hasHint : lockKeys(key) || isRateLimit(value, lockMark);
 }
 
 /**
