@@ -9,7 +9,7 @@ import * as s from '../../base/schema.ts';
 import { encodeRecordKey } from '../../storage/data/keys.ts';
 import { sealRecord } from '../../storage/data/records.ts';
 import type { DataStore, RecordChange } from '../../storage/data/types.ts';
-import type { AnswerRun } from './entry-format.ts';
+import { type AnswerRun, answerSizeAt } from './entry-format.ts';
 
 /** Namespace number of a node's own records, beside those of the metadata group. */
 export const NODE_NAMESPACE = 255;
@@ -29,17 +29,13 @@ export const NO_ANSWERS: AnswerRun = { count: 0, bytes: new Uint8Array(0) };
 
 function readRun(reader: ByteReader, count: number): AnswerRun {
   const start = reader.position;
-  for (let left = count; left > 0; left--) {
-    s.nodeId.read(reader);
-    // The epoch, the counter and the reply.
-    reader.u64();
-    reader.u64();
-    reader.skip(reader.u32());
-  }
+  for (let left = count; left > 0; left--) reader.skip(answerSizeAt(reader.memory, reader.position));
   return { count, bytes: reader.memory.subarray(start, reader.position) };
 }
 
 export function joinRuns(runs: readonly AnswerRun[]): AnswerRun {
+  const [first = NO_ANSWERS] = runs;
+  if (runs.length <= 1) return first;
   return {
     count: runs.reduce((sum, { count }) => sum + count, 0),
     bytes: Buffer.concat(runs.map(({ bytes }) => bytes)),

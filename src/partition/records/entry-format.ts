@@ -243,6 +243,11 @@ export function isLastOfTerm(data: Uint8Array): boolean {
 /** Size of an answer before its reply. */
 export const ANSWER_HEADER_BYTES = 24;
 
+/** The size of the encoded answer at `offset`, with its header, which ends with the length of the reply. */
+export function answerSizeAt(bytes: Uint8Array, offset: number): number {
+  return ANSWER_HEADER_BYTES + getU32(bytes, offset + ANSWER_HEADER_BYTES - 4);
+}
+
 /** The answers in an entry; their bytes share memory with it. */
 export function answersOf(data: Uint8Array): AnswerRun {
   const reader = new ByteReader(data);

@@ -12,7 +12,13 @@
  */
 import { getU32, getU64 } from '../../base/bytes.ts';
 import type { LogIndex } from '../../base/ids.ts';
-import { ANSWER_HEADER_BYTES, type AnswerRun, type RecordedAnswer, type RequestId } from './entry-format.ts';
+import {
+  ANSWER_HEADER_BYTES,
+  type AnswerRun,
+  answerSizeAt,
+  type RecordedAnswer,
+  type RequestId,
+} from './entry-format.ts';
 
 /** Stands for an offset if the bytes are the answer itself. */
 const WHOLE = -1;
@@ -46,7 +52,7 @@ export class RequestLedger {
       this.#bytes.push(bytes);
       this.#offsets.push(offset + ANSWER_HEADER_BYTES);
       this.#indices.push(index);
-      offset += ANSWER_HEADER_BYTES + getU32(bytes, offset + 20);
+      offset += answerSizeAt(bytes, offset);
     }
   }
 
