@@ -34,8 +34,9 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   assert(metadata !== null, 'a staged snapshot has metadata');
   const { index, term } = metadata;
   const state = Uint8Array.from(staged.header.state);
+  const { holds, lastTimestamp } = decodePartitionState(state);
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
-  await history.holds(group, decodePartitionState(state).holds.floor);
+  await history.holds(group, holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], staged.header.historyFloor);
   // LevelDB picks the tables to compact round-robin by key. Ascending records keep it from wrapping around, which would
   // rewrite every other partition that has had a write (bench: compat/bench/growth).
@@ -52,7 +53,7 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   }
   await install.finish({ index, term, state });
   const answers = decode(CARRIED_ANSWERS, staged.header.answers);
-  const change = carriedAnswersRecord(group, answers, decodePartitionState(state).lastTimestamp);
+  const change = carriedAnswersRecord(group, answers, lastTimestamp);
   await new Promise<void>((resolve) => {
     data.apply(group, [change], { index, term, state }, resolve);
   });
