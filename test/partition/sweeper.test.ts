@@ -137,7 +137,8 @@ describe('sweeper', () => {
     for (const expected of [[], ['b']]) {
       await new Promise<void>((resolve, reject) => {
         stepped = resolve;
-        sweeper.tick(sweeper.nextMs, reject);
+        target.readFailed = reject;
+        sweeper.tick(sweeper.nextMs);
       });
       assert.deepEqual(found, expected);
       assert.ok(sweeper.nextMs < MINUTE_MS, 'the walk has not ended');
@@ -152,7 +153,8 @@ describe('sweeper', () => {
     const target = { isOver: false, isBusy: false, sweep: () => 0, wakeAt: () => undefined };
     const sweeper = new Sweeper({ data, range: slotRange(SLOT, SLOT), group: 1, clock: new VirtualTime() }, target);
     const error = await new Promise((failed) => {
-      sweeper.tick(1_000, failed);
+      target.readFailed = failed;
+      sweeper.tick(1_000);
     });
     assert.match(String(error), /rebuild this replica/);
     assert.equal(node.device.openIteratorCount, 0);

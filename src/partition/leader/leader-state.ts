@@ -317,7 +317,7 @@ export class LeaderState implements EvaluationContext {
     this.answers.runDue(nowMs);
     this.ranges.trim();
     this.#scheduler.runDue();
-    this.sweeper.tick(nowMs, this.#evaluator.readFailed);
+    this.sweeper.tick(nowMs);
     time.wakeAt(this.sweeper.nextMs);
     this.#lockCollector.check();
     this.#onceCount.check();

@@ -115,8 +115,8 @@ export class Sweeper {
     this.#stepSoon(nowMs);
   }
 
-  /** Starts a step if it is time. `failed` is called when the store cannot be read. */
-  tick(nowMs: number, failed: (error: unknown) => void): void {
+  /** Starts a step if it is time. */
+  tick(nowMs: number): void {
     if (this.#isRunning || nowMs < this.#nextMs || this.#keys.isBusy) return;
     if (this.#isClean()) {
       this.#nextMs = nowMs + WALK_PAUSE_MS;
@@ -126,7 +126,7 @@ export class Sweeper {
     this.#step(nowMs).then(() => {
       this.#isRunning = false;
       this.#keys.wakeAt(this.#nextMs);
-    }, failed);
+    }, this.#keys.readFailed);
   }
 
   /** True if another walk would find nothing. */

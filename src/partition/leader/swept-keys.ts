@@ -73,6 +73,10 @@ export class SweptKeys {
     return !this.#host.pressure.takesUpkeep || !this.#host.isActive || isOpen || locks.exclusiveHolder !== null;
   }
 
+  get readFailed(): Evaluator['readFailed'] {
+    return this.#evaluator.readFailed;
+  }
+
   wakeAt(atMs: number): void {
     this.#parts.time.wakeAt(atMs);
   }
