@@ -1,6 +1,5 @@
 /** Uses COMMAND DOCS for help and completion: usage and summary of a command, and the words for TAB. */
-import { itemsOf, type Reply } from '../resp/reply.ts';
-import { fieldsOf } from '../server/console/cells.ts';
+import { fieldsOf, itemsOf, type Reply } from '../resp/reply.ts';
 import { formatRaw } from './cli-format.ts';
 
 type Fields = ReadonlyMap<string, Reply>;

@@ -7,8 +7,7 @@
  */
 import { rethrowIfBug } from '../base/assert.ts';
 import type { CommandClient } from '../node/command-client.ts';
-import { ErrorReply, itemsOf, type Reply } from '../resp/reply.ts';
-import { fieldsOf } from '../server/console/cells.ts';
+import { ErrorReply, fieldsOf, itemsOf, type Reply } from '../resp/reply.ts';
 import { CONNECT_TIMEOUT_MS, LoginRefused } from './cli-connection.ts';
 import type { HostAndPort } from './tools/arguments.ts';
 import { addressOf } from './tools/survey.ts';

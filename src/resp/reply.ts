@@ -153,3 +153,17 @@ export function itemsOf(reply: Reply | undefined): readonly Reply[] {
   const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
   return reply instanceof SetReply ? reply.items : items;
 }
+
+/** One character per byte; empty for a reply that is neither text nor number. */
+export function textOf(reply: Reply | undefined): string {
+  if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (reply instanceof DoubleReply) return String(reply.value);
+  return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
+}
+
+/** RESP2 sends a map as a flat list. */
+export function fieldsOf(reply: Reply | undefined): ReadonlyMap<string, Reply> {
+  if (reply instanceof MapReply) return new Map(reply.entries.map(([name, value]) => [textOf(name), value]));
+  return new Map(itemsOf(reply).flatMap((value, i, flat) => (i % 2 === 1 ? [[textOf(flat[i - 1]), value]] : [])));
+}

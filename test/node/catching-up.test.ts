@@ -4,8 +4,7 @@
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { LOG_BYTES_MAX } from '../../src/partition/limits.ts';
-import { Status } from '../../src/resp/reply.ts';
-import { fieldsOf } from '../../src/server/console/cells.ts';
+import { fieldsOf, Status } from '../../src/resp/reply.ts';
 import { describeLagging } from '../../src/server/health/lagging-replicas.ts';
 import { LEFT, RIGHT, Scene } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';

@@ -1,7 +1,6 @@
 /** `doctor`: collects facts from all nodes, and prints what the checks make of them. It changes nothing. */
 import type { Command } from 'commander';
-import { itemsOf } from '../../resp/reply.ts';
-import { fieldsOf } from '../../server/console/cells.ts';
+import { fieldsOf, itemsOf } from '../../resp/reply.ts';
 import { diagnose, type Finding } from '../../server/health/checks.ts';
 import { diskOf, type NodeFacts } from '../../server/health/node-facts.ts';
 import { splitFromReply } from '../../server/health/postponed-splits.ts';

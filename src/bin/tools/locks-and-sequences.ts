@@ -2,8 +2,7 @@
 import { type Command, Option } from 'commander';
 import { messageOf } from '../../base/errors.ts';
 import { showDuration } from '../../config/kinds.ts';
-import type { Reply } from '../../resp/reply.ts';
-import { fieldsOf } from '../../server/console/cells.ts';
+import { fieldsOf, type Reply } from '../../resp/reply.ts';
 import { addTool, given, leaseOption, readDuration, readInteger } from './arguments.ts';
 import { type ToolContext, unlessDeclined, type Word } from './context.ts';
 import { limitOption, listNames, PAGE_COUNT } from './listing.ts';

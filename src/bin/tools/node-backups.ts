@@ -1,6 +1,6 @@
 /** `backup on-node`: the backups that a node stores itself, in the targets of its setting `backup-place`. */
 import type { Command } from 'commander';
-import { fieldsOf } from '../../server/console/cells.ts';
+import { fieldsOf } from '../../resp/reply.ts';
 import { addTool, given } from './arguments.ts';
 import { type ToolContext, unlessDeclined } from './context.ts';
 import { fieldTable, mapOf, rowOf, rowsOf } from './tables.ts';

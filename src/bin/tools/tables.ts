@@ -1,7 +1,6 @@
 /** Shows replies as tables for people. Whatever bytes a cell holds, it is one line that cannot control the terminal. */
 import Table from 'cli-table3';
-import { itemsOf, MapReply, type Reply } from '../../resp/reply.ts';
-import { fieldsOf } from '../../server/console/cells.ts';
+import { fieldsOf, itemsOf, MapReply, type Reply } from '../../resp/reply.ts';
 import { latin1, utf8 } from '../cli-connection.ts';
 import { formatForPeople, formatRaw } from '../cli-format.ts';
 

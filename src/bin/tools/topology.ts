@@ -1,7 +1,6 @@
 /** `nodes`, `partitions`, `balancer`, `upgrade` and `explain`: the topology of the cluster, and its changes. */
 import type { Command } from 'commander';
-import { itemsOf } from '../../resp/reply.ts';
-import { fieldsOf } from '../../server/console/cells.ts';
+import { fieldsOf, itemsOf } from '../../resp/reply.ts';
 import { Failure } from '../cli-outcome.ts';
 import { addTool, given, readDuration, readInteger } from './arguments.ts';
 import type { ToolContext, Word } from './context.ts';

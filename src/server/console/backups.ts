@@ -4,8 +4,8 @@
  * node remembers the backups that it has made or served since its start.
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
-import { ErrorReply, itemsOf, type Reply } from '../../resp/reply.ts';
-import { errorIn, fieldsOf, shown, shownAge, shownDuration, shownSize, shownTime, textOf } from './cells.ts';
+import { ErrorReply, fieldsOf, itemsOf, type Reply, textOf } from '../../resp/reply.ts';
+import { errorIn, shown, shownAge, shownDuration, shownSize, shownTime } from './cells.ts';
 import { reportsFor } from './health.ts';
 import type { Cell, ConsoleView, Table, ViewSources } from './view.ts';
 

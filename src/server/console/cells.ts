@@ -1,6 +1,6 @@
-/** Takes replies apart, and formats their elements for display. */
+/** Formats the elements of replies for display. */
 import { isUtf8 } from 'node:buffer';
-import { DoubleReply, ErrorReply, itemsOf, MapReply, type Reply, Status, VerbatimReply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply, textOf } from '../../resp/reply.ts';
 
 const SHOWN_BYTES_MAX = 256;
 const NOTHING = '–';
@@ -11,20 +11,6 @@ const NOT_PLAIN_ASCII = /[^ -~]|\\/g;
 const DATE_MS_MAX = 8.64e15;
 
 type Part = Reply | undefined;
-
-/** One character per byte; empty for a reply that is neither text nor number. */
-export function textOf(reply: Part): string {
-  if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
-  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
-  if (reply instanceof DoubleReply) return String(reply.value);
-  return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
-}
-
-/** RESP2 sends a map as a flat list. */
-export function fieldsOf(reply: Part): ReadonlyMap<string, Reply> {
-  if (reply instanceof MapReply) return new Map(reply.entries.map(([name, value]) => [textOf(name), value]));
-  return new Map(itemsOf(reply).flatMap((value, i, flat) => (i % 2 === 1 ? [[textOf(flat[i - 1]), value]] : [])));
-}
 
 /** The text of the first error among the replies; null if there is none. */
 export function errorIn(replies: readonly Reply[]): string | null {

@@ -1,6 +1,5 @@
 /** How the console reads one page of each type of collection. */
-import { itemsOf, type Reply } from '../../resp/reply.ts';
-import { textOf } from './cells.ts';
+import { itemsOf, type Reply, textOf } from '../../resp/reply.ts';
 import type { Words } from './console-client.ts';
 
 export interface ElementPage {

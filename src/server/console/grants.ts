@@ -1,6 +1,6 @@
 /** The views of locks and semaphores, with those who hold them and those who wait. */
-import { itemsOf, type Reply } from '../../resp/reply.ts';
-import { errorIn, fieldsOf, shown, shownDuration } from './cells.ts';
+import { fieldsOf, itemsOf, type Reply } from '../../resp/reply.ts';
+import { errorIn, shown, shownDuration } from './cells.ts';
 import { type Listed, viewOf } from './listings.ts';
 import type { Table, ViewSources } from './view.ts';
 

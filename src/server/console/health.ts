@@ -1,8 +1,8 @@
 /** The summary at the top of each view: the checks of `kahuna-cli doctor`. None of its sources needs a majority. */
-import { itemsOf } from '../../resp/reply.ts';
+import { fieldsOf, itemsOf, textOf } from '../../resp/reply.ts';
 import { diagnose, type Finding, isAvailable, type Row } from '../health/checks.ts';
 import { REPORT_TIMEOUT_MS, type Reports } from '../health/node-reports.ts';
-import { errorIn, fieldsOf, shown, textOf } from './cells.ts';
+import { errorIn, shown } from './cells.ts';
 import type { ConsoleView, Health, ViewSources } from './view.ts';
 
 /** These checks reveal settings. */

@@ -9,8 +9,8 @@
  *     revisions        the number of newer revisions to skip
  */
 import { msOfTimestamp } from '../../base/hlc.ts';
-import { ErrorReply, itemsOf, type Reply } from '../../resp/reply.ts';
-import { errorIn, fieldsOf, shown, shownAge, shownDuration, shownSize, shownTime, textOf } from './cells.ts';
+import { ErrorReply, fieldsOf, itemsOf, type Reply, textOf } from '../../resp/reply.ts';
+import { errorIn, shown, shownAge, shownDuration, shownSize, shownTime } from './cells.ts';
 import { COLLECTION_TYPES, type CollectionType } from './collections.ts';
 import { pageRange, valueTable } from './value-pages.ts';
 import { type ConsoleView, emptyTable, type Link, linkTo, type Table, type ViewSources } from './view.ts';

@@ -1,6 +1,6 @@
 /** Views that list names, such as those of keys and sequences: the matches of a pattern, page by page, with some facts. */
-import { ErrorReply, itemsOf, type Reply } from '../../resp/reply.ts';
-import { errorIn, fieldsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
+import { ErrorReply, fieldsOf, itemsOf, type Reply, textOf } from '../../resp/reply.ts';
+import { errorIn, shown, shownDuration, shownSize } from './cells.ts';
 import type { Words } from './console-client.ts';
 import { linkToKey } from './key.ts';
 import { type ConsoleView, type Link, linkTo, type ReadView, type Table, type ViewSources } from './view.ts';

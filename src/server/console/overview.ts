@@ -2,11 +2,11 @@
  * The first view: the totals, the map of partitions, the history of this node, and the tables of nodes and partitions.
  * None of its sources needs a majority. The history is included if the request has the parameter `after`.
  */
-import { ErrorReply, itemsOf } from '../../resp/reply.ts';
+import { ErrorReply, fieldsOf, itemsOf, textOf } from '../../resp/reply.ts';
 import { isAvailable, namesUp, type Row, withServingLeaders } from '../health/checks.ts';
 import type { Reports } from '../health/node-reports.ts';
 import { missingReplicas } from '../observe/partition-health.ts';
-import { errorIn, fieldsOf, shown, shownDuration, shownSize, textOf } from './cells.ts';
+import { errorIn, shown, shownDuration, shownSize } from './cells.ts';
 import { reportsFor } from './health.ts';
 import { nodeHealth, partitionMap } from './partition-map.ts';
 import { keyCount, requestRate, totalsOf } from './totals.ts';

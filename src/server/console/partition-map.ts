@@ -2,11 +2,11 @@
  * The map of partitions on nodes. The topology says where replicas should be, and the reports of the nodes say where
  * they are. During a move, the difference shows its source and its target.
  */
-import { itemsOf } from '../../resp/reply.ts';
+import { itemsOf, textOf } from '../../resp/reply.ts';
 import { isAvailable, namesUp, type Row } from '../health/checks.ts';
 import { partOf } from '../health/node-facts.ts';
 import type { Reports } from '../health/node-reports.ts';
-import { shown, shownAge, shownSize, textOf } from './cells.ts';
+import { shown, shownAge, shownSize } from './cells.ts';
 import type { Cell, MapReplica, PartitionMap } from './view.ts';
 
 export function partitionMap(nodes: readonly Row[], partitions: readonly Row[], reports: Reports): PartitionMap {

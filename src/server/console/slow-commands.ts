@@ -1,6 +1,6 @@
 /** The view of SLOWLOG. */
-import { itemsOf } from '../../resp/reply.ts';
-import { errorIn, shown, shownDuration, textOf } from './cells.ts';
+import { itemsOf, textOf } from '../../resp/reply.ts';
+import { errorIn, shown, shownDuration } from './cells.ts';
 import type { ConsoleView, ViewSources } from './view.ts';
 
 const ENTRIES_MAX = 128;

@@ -1,6 +1,6 @@
 /** Describes the replicas that are behind, for `kahuna-cli status`, `doctor` and the console. */
-import { itemsOf, type Reply } from '../../resp/reply.ts';
-import { fieldsOf, shown } from '../console/cells.ts';
+import { fieldsOf, itemsOf, type Reply } from '../../resp/reply.ts';
+import { shown } from '../console/cells.ts';
 
 /** `partitions`: the reply to KAHUNA.CLUSTER PARTITIONS. Returns one sentence for each replica. */
 export function describeLagging(partitions: readonly ReadonlyMap<string, Reply>[]): readonly string[] {

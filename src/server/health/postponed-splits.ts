@@ -1,10 +1,9 @@
 /** Postponed splits as clients get them. Their prefixes are parts of key names, which not every user may see. */
 import { mustExist } from '../../base/assert.ts';
 import type { PostponedSplit } from '../../cluster/rebalancing-api.ts';
-import { itemsOf, MapReply, type Reply } from '../../resp/reply.ts';
+import { itemsOf, MapReply, type Reply, textOf } from '../../resp/reply.ts';
 import type { Rights } from '../access/rights.ts';
 import type { CommandTable } from '../command-table.ts';
-import { textOf } from '../console/cells.ts';
 
 const SCAN = [Buffer.from('SCAN'), Buffer.from('0')];
 
