@@ -27,6 +27,7 @@
 import { Alarm } from '../../base/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
+import { type LockKeys, lockKeysOf } from '../../commands/locks/lock-keys.ts';
 import type { CurrentSettings, Settings } from '../../config/live.ts';
 import type { EvictionWaits } from '../../partition/evaluate/data-size.ts';
 import { Suspend } from '../../partition/evaluate/evaluation-interrupts.ts';
@@ -73,7 +74,7 @@ export interface DataBoundHost {
 }
 
 export class DataBound implements NodeDataLimit {
-  hasLockKeys = false;
+  lockKeys: LockKeys | null = null;
   readonly #host: DataBoundHost;
   readonly #leaders = new Set<Eviction>();
   /** The leaders at which writes wait, first come, first served. */
@@ -104,7 +105,7 @@ export class DataBound implements NodeDataLimit {
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => this.#run() });
     const configure = (): void => {
       const { values } = host.settings;
-      this.hasLockKeys = values['lock-keys'] !== '';
+      this.lockKeys = lockKeysOf(values);
       this.#evictor.setPolicy(policyOf(values['maxmemory-policy'], values), values['maxmemory-samples']);
       // The next write must already see a new bound.
       if (this.#leaders.size > 0) this.#measure();
@@ -171,7 +172,7 @@ export class DataBound implements NodeDataLimit {
 
   mustHaveRoom(): void {
     if (!this.isFull) return;
-    if (this.#isHopeless()) fail(!this.#evictor.hasPolicy || this.hasLockKeys ? DATA_FULL : DATA_FULL_OF_LOCKS);
+    if (this.#isHopeless()) fail(this.#evictor.hasPolicy && this.lockKeys === null ? DATA_FULL_OF_LOCKS : DATA_FULL);
     this.wake();
     throw new Suspend({ kind: 'eviction' });
   }

@@ -40,3 +40,9 @@ export function isListedKey(lockKeys: LockKeys | null, key: string, state: KeySt
 export function isLockKey(lockKeys: LockKeys | null, key: string, state: KeyState): boolean {
   return hasTokens(state.lockMark) || isListedKey(lockKeys, key, state);
 }
+
+/** True if eviction spares the key, as a lock or as a rate limit. */
+export function isProtected(lockKeys: LockKeys | null, state: KeyState & { readonly key: string }): boolean {
+  const { key, value, lockMark } = state;
+  return lockKeys === null ? lockMark?.hasHint === true : lockKeys(key) || isRateLimit(value, lockMark);
+}

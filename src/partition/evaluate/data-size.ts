@@ -7,6 +7,7 @@
  * Hot path while `max-data-size` is set: each change of a key removes its old size and adds the new one.
  */
 import type { DataLimitView } from '../../commands/framework/view.ts';
+import { isProtected, type LockKeys } from '../../commands/locks/lock-keys.ts';
 import { storedSize } from '../../values/stored-size.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT, type Namespace, ONCE_NAMESPACE } from '../../values/value.ts';
 import type { ResidentKey } from './cache/resident-key.ts';
@@ -23,8 +24,8 @@ export interface DataLimit extends DataLimitView {
   readonly limitBytes: number;
   /** True if there is a bound, and the data of the cluster exceeds half of it. */
   readonly isHalfFull: boolean;
-  /** True if `lock-keys` is set, so that a key with the lock hint may be evicted too. */
-  readonly hasLockKeys: boolean;
+  /** Null if `lock-keys` is empty. */
+  readonly lockKeys: LockKeys | null;
   /** The data has grown, or shrunk, by this many bytes. */
   changed(bytes: number): void;
   /** A database was flushed, or that was undone. */
@@ -45,12 +46,12 @@ export class DataSize {
   /** The numbers of changes that have left a key which may be evicted, and of those among them with a TTL. */
   writeCount = 0;
   volatileWriteCount = 0;
-  readonly #limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>;
+  readonly #limit: Pick<DataLimit, 'changed' | 'flushed' | 'lockKeys'>;
   readonly #namespaces = Array.from({ length: NAMESPACE_COUNT }, emptyDatabase);
   /** The databases as of the count. A flush replaces one in `#namespaces`, so that the rest of its count is ignored. */
   readonly #counted = [...this.#namespaces];
 
-  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'hasLockKeys'>) {
+  constructor(limit: Pick<DataLimit, 'changed' | 'flushed' | 'lockKeys'>) {
     this.#limit = limit;
   }
 
@@ -82,10 +83,11 @@ export class DataSize {
   }
 
   /** The key has changed. */
-  add({ namespace, key, value, expiresAtMs, lockMark }: ResidentKey): void {
+  add(resident: ResidentKey): void {
+    const { namespace, key, value, expiresAtMs } = resident;
     if (value === undefined || !this.#isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
-    if (namespace === ONCE_NAMESPACE || (lockMark.hasHint && !this.#limit.hasLockKeys)) return;
+    if (namespace === ONCE_NAMESPACE || isProtected(this.#limit.lockKeys, resident)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }

@@ -11,7 +11,7 @@ import {
   type FrequencySettings,
 } from '../../../commands/framework/access-frequency.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
-import { isRateLimit, type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
+import { isProtected, type LockKeys, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
@@ -47,15 +47,10 @@ export interface Candidate extends KeyName {
 }
 
 export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
-  if (key.expiresAtMs !== 0) return !isProtected(policy, key);
+  if (key.expiresAtMs !== 0) return !isProtected(policy.lockKeys, key);
   if (policy.isVolatile) return false;
   const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(key.version) > LOCK_HINT_GRACE_MS;
-  return isGraceOver || !isProtected(policy, key);
-}
-
-/** True for a lock, and for the state of a rate limit, which also has the lock hint because it must stay exact. */
-export function isProtected({ lockKeys }: EvictionPolicy, { key, value, lockMark }: KeyFacts): boolean {
-  return lockKeys === null ? lockMark.hasHint : lockKeys(key) || isRateLimit(value, lockMark);
+  return isGraceOver || !isProtected(policy.lockKeys, key);
 }
 
 /**

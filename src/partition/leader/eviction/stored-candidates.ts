@@ -3,19 +3,13 @@
  * records. They lie in the order of their slots, so a page is a random sample. A leader that has all its keys in memory
  * reads nothing.
  */
+import { isProtected } from '../../../commands/locks/lock-keys.ts';
 import { readPage } from '../../../storage/data/mvcc-iterator.ts';
 import { DATABASE_COUNT, type Namespace } from '../../../values/value.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import { DATABASE_KEYS, databaseKeyOf } from '../../records/database-keys.ts';
 import type { Evaluator } from '../evaluator.ts';
-import {
-  type Candidate,
-  coldestOf,
-  coldnessOf,
-  type EvictionPolicy,
-  isProtected,
-  mayEvict,
-} from './eviction-policies.ts';
+import { type Candidate, coldestOf, coldnessOf, type EvictionPolicy, mayEvict } from './eviction-policies.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
 const PAGE_KEYS = 256;
@@ -82,7 +76,7 @@ export class StoredCandidates {
   /** A key has left memory, and may lie behind the position of the walk. */
   dropped(resident: ResidentKey): void {
     const policy = this.#policy;
-    if (policy === null || resident.namespace >= DATABASE_COUNT || isProtected(policy, resident)) return;
+    if (policy === null || resident.namespace >= DATABASE_COUNT || isProtected(policy.lockKeys, resident)) return;
     if (policy.isVolatile && resident.expiresAtMs === 0) return;
     this.#barrenSinceMs = null;
     this.#restsUntilMs = 0;
