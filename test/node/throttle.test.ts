@@ -34,6 +34,15 @@ describe('rate limits and updates of sequences', () => {
       assert.deepEqual([await last(words, 'KAHUNA.LOCK BREAK limit'), await remaining('limit')], [0, 1], words);
   });
 
+  it('are told from a lock whose owner looks like the state of one', async () => {
+    scene = await Scene.start();
+    await last(limitOf('limit'));
+    await last(`SET lock ${await last('GET limit')} NX PX 9000`);
+    const [, listed] = await last('KAHUNA.LOCK LIST 0');
+    assert.equal(listed.length, 1);
+    assert.match(String(listed), /lock/);
+  });
+
   it('need the right to write the name', async () => {
     scene = await Scene.start();
     await last('KAHUNA.SEQ CREATE own', 'ACL SETUSER ada on >secret ~own %R~seen +@kahuna', 'AUTH ada secret');

@@ -3,7 +3,7 @@
  *
  * An owner gets a token when it enters a key that matches `lock-keys`. Without that setting, the key must have a TTL,
  * and must have been created on the condition that it was absent: by NX, or as absent-keys.ts describes. Other owners
- * get none, which is safe, because only the key's own mark makes a token valid (values/lock-marks.ts).
+ * and rate limits get none, which is safe, because only the key's own mark makes a token valid (values/lock-marks.ts).
  *
  * Before cluster version 6, keys cannot store tokens. The owners of a key then share the highest token of its name, and
  * a lock that is held during the upgrade keeps that token.
