@@ -55,7 +55,7 @@ import { fail, historyGone, stepMalformed } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
 import { parseInt64 } from '../values/integer.ts';
 import { isStringValue, stringFromBytes, toBytes } from '../values/string.ts';
-import { mustItems, mustSucceed, textOf } from './internal-replies.ts';
+import { mustItems, mustSucceed, mustText } from './internal-replies.ts';
 import type { LiveTopology } from './topology.ts';
 
 const TOO_MANY_HOLDS = new ErrorReply(
@@ -303,7 +303,7 @@ export class Holds implements HoldsApi {
       .map(mustItems)
       .map(([id, holder, at, ttlMs]) => ({
         id: Number(id),
-        holder: textOf(holder),
+        holder: mustText(holder),
         at: Number(at),
         ttlMs: Number(ttlMs),
       }));

@@ -15,7 +15,7 @@ export function mustItems(reply: Reply): readonly Reply[] {
 }
 
 /** A string in an answer is bytes, or, if it comes from another node, text with one character per byte. */
-export function textOf(reply: Reply | undefined): string {
+export function mustText(reply: Reply | undefined): string {
   if (typeof reply === 'string') return reply;
   assert(reply instanceof Uint8Array, 'this part of an answer is a string');
   return latin1Of(reply);

@@ -19,7 +19,7 @@ import { type ErrorReply, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isStringValue, toBytes } from '../../values/string.ts';
 import type { Value } from '../../values/value.ts';
 import type { TextCatalog } from '../api.ts';
-import { mustSucceed, textOf } from '../internal-replies.ts';
+import { mustSucceed, mustText } from '../internal-replies.ts';
 
 /** Scripts are in namespace 0. Holds (cluster/holds.ts) are in this one, too. */
 const NAMESPACE = 1;
@@ -244,6 +244,6 @@ export class SharedText implements TextCatalog {
     mustSucceed(reply);
     assert(Array.isArray(reply), 'a shared text comes as a list');
     const [revision, ...pieces] = reply as readonly Reply[];
-    this.adopt(Number(revision), pieces.map(textOf).join(''));
+    this.adopt(Number(revision), pieces.map(mustText).join(''));
   }
 }

@@ -30,7 +30,7 @@ export interface KnownAnswer {
 }
 
 export class RequestLedger {
-  /** By node and boot: count → position in the arrays below. */
+  /** By node and boot: the request's counter → position in the arrays below. */
   readonly #positions = new Map<string, Map<number, number>>();
   readonly #bytes: Uint8Array[] = [];
   readonly #offsets: number[] = [];

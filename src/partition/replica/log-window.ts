@@ -304,7 +304,7 @@ export class LogWindow {
 
   /**
    * Last entry that is checkpointed, and that both the applier and the core count as applied. The applier is behind
-   * after a rebuild, and ahead if a batch has ended during a suspension.
+   * the core after a rebuild, and ahead of it if it has finished a write while it was suspended.
    */
   #lastCompactable(): LogIndex {
     const { core, applier } = this.#host;

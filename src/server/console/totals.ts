@@ -1,7 +1,7 @@
 /** The figures of each partition, and the totals of the cluster. A sum is unknown if one of its parts is. */
+import { textOf } from '../../resp/reply.ts';
 import { namesUp, type Row } from '../health/checks.ts';
 import { keyCountAt, type Reports, rateAt } from '../health/node-reports.ts';
-import { textOf } from '../../resp/reply.ts';
 import { shownCount, shownSize } from './cells.ts';
 import type { Total } from './view.ts';
 

@@ -1,5 +1,5 @@
 /** KAHUNA.FORGET lists the records of KAHUNA.ONCE page by page, and deletes each page with an ordinary write. */
-import { mustItems, textOf } from '../../../cluster/internal-replies.ts';
+import { mustItems, mustText } from '../../../cluster/internal-replies.ts';
 import { after, oneOf, text, token } from '../../../commands/framework/grammar.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { deleteSpec, listSpec } from '../../../commands/once/once.ts';
@@ -40,10 +40,10 @@ async function deleteRecords(session: Session, matchesOwner: (owner: string) => 
   do {
     const [next, page] = mustItems(await call(session, listSpec, [cursor, 'COUNT', String(PAGE_RECORDS)]));
     const keys = mustItems(page ?? null)
-      .map(textOf)
+      .map(mustText)
       .filter((key) => matchesOwner(ownerOfRecord(key)));
     if (keys.length > 0) count += Number(await call(session, deleteSpec, keys));
-    cursor = textOf(next);
+    cursor = mustText(next);
   } while (cursor !== '0' && !session.isClosed);
   return count;
 }
