@@ -57,7 +57,7 @@ const STEPS: readonly Step[] = [
     args: ['--scenario', CHAOS_SCENARIOS, '--seconds', '12', '--seed', '1'],
   },
   { name: 'store-soak', program: 'faults/store-soak/run.ts', args: ['--seconds', '60', '--seed', '1'] },
-  { name: 'growth', program: 'bench/growth', args: [] },
+  { name: 'growth', program: 'bench/growth/run.ts', args: [] },
   { name: 'full-disk', program: 'faults/full-disk/run.ts', args: [] },
   { name: 'powercut', program: 'faults/powercut/run.ts', args: [] },
   { name: 'blackout', program: 'faults/powercut/servers.ts', args: ['--seed', '1'] },
