@@ -12,6 +12,8 @@
  *
  * Everything else is one of the classes below. Replies are immutable once returned.
  */
+import { latin1Of } from '../base/latin1.ts';
+
 export type Reply =
   | string
   | Uint8Array
@@ -157,7 +159,7 @@ export function itemsOf(reply: Reply | undefined): readonly Reply[] {
 /** One character per byte; empty for a reply that is neither text nor number. */
 export function textOf(reply: Reply | undefined): string {
   if (typeof reply === 'string' || typeof reply === 'number' || typeof reply === 'bigint') return String(reply);
-  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  if (reply instanceof Uint8Array) return latin1Of(reply);
   if (reply instanceof DoubleReply) return String(reply.value);
   return reply instanceof Status || reply instanceof VerbatimReply ? reply.text : '';
 }
