@@ -74,7 +74,6 @@ export interface DataBoundHost {
 }
 
 export class DataBound implements NodeDataLimit {
-  lockKeys: LockKeys | null = null;
   readonly #host: DataBoundHost;
   readonly #leaders = new Set<Eviction>();
   /** The leaders at which writes wait, first come, first served. */
@@ -105,7 +104,6 @@ export class DataBound implements NodeDataLimit {
     this.#alarm = new Alarm(host.platform, { gapMs: 0, ring: () => this.#run() });
     const configure = (): void => {
       const { values } = host.settings;
-      this.lockKeys = lockKeysOf(values);
       this.#evictor.setPolicy(policyOf(values['maxmemory-policy'], values), values['maxmemory-samples']);
       // The next write must already see a new bound.
       if (this.#leaders.size > 0) this.#measure();
@@ -133,6 +131,10 @@ export class DataBound implements NodeDataLimit {
 
   get limitBytes(): number {
     return this.#usage.limitBytes;
+  }
+
+  get lockKeys(): LockKeys | null {
+    return lockKeysOf(this.#host.settings.values);
   }
 
   join(leader: Eviction): void {

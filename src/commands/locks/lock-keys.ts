@@ -42,7 +42,7 @@ export function isLockKey(lockKeys: LockKeys | null, key: string, state: KeyStat
 }
 
 /** True if eviction spares the key, as a lock or as a rate limit. */
-export function isProtected(lockKeys: LockKeys | null, state: KeyState & { readonly key: string }): boolean {
-  const { key, value, lockMark } = state;
+export function isProtected(lockKeys: LockKeys | null, key: string, state: KeyState): boolean {
+  const { value, lockMark } = state;
   return lockKeys === null ? lockMark?.hasHint === true : lockKeys(key) || isRateLimit(value, lockMark);
 }

@@ -87,7 +87,7 @@ export class DataSize {
     const { namespace, key, value, expiresAtMs } = resident;
     if (value === undefined || !this.#isData(namespace)) return;
     this.#change(namespace, storedSize(key, value));
-    if (namespace === ONCE_NAMESPACE || isProtected(this.#limit.lockKeys, resident)) return;
+    if (namespace === ONCE_NAMESPACE || isProtected(this.#limit.lockKeys, key, resident)) return;
     this.writeCount++;
     if (expiresAtMs !== 0) this.volatileWriteCount++;
   }

@@ -46,11 +46,11 @@ export interface Candidate extends KeyName {
   readonly accesses: Accesses | null;
 }
 
-export function mayEvict(policy: EvictionPolicy, key: KeyFacts, nowMs: number): boolean {
-  if (key.expiresAtMs !== 0) return !isProtected(policy.lockKeys, key);
+export function mayEvict(policy: EvictionPolicy, facts: KeyFacts, nowMs: number): boolean {
+  if (facts.expiresAtMs !== 0) return !isProtected(policy.lockKeys, facts.key, facts);
   if (policy.isVolatile) return false;
-  const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(key.version) > LOCK_HINT_GRACE_MS;
-  return isGraceOver || !isProtected(policy.lockKeys, key);
+  const isGraceOver = policy.lockKeys === null && nowMs - msOfTimestamp(facts.version) > LOCK_HINT_GRACE_MS;
+  return isGraceOver || !isProtected(policy.lockKeys, facts.key, facts);
 }
 
 /**

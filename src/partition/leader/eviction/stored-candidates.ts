@@ -76,7 +76,8 @@ export class StoredCandidates {
   /** A key has left memory, and may lie behind the position of the walk. */
   dropped(resident: ResidentKey): void {
     const policy = this.#policy;
-    if (policy === null || resident.namespace >= DATABASE_COUNT || isProtected(policy.lockKeys, resident)) return;
+    if (policy === null || resident.namespace >= DATABASE_COUNT) return;
+    if (isProtected(policy.lockKeys, resident.key, resident)) return;
     if (policy.isVolatile && resident.expiresAtMs === 0) return;
     this.#barrenSinceMs = null;
     this.#restsUntilMs = 0;
