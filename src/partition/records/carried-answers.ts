@@ -33,10 +33,7 @@ function readRun(reader: ByteReader, count: number): AnswerRun {
   return { count, bytes: reader.memory.subarray(start, reader.position) };
 }
 
-/** The result may share memory with the input. */
 export function joinRuns(runs: readonly AnswerRun[]): AnswerRun {
-  const [first = NO_ANSWERS] = runs;
-  if (runs.length <= 1) return first;
   return {
     count: runs.reduce((sum, { count }) => sum + count, 0),
     bytes: Buffer.concat(runs.map(({ bytes }) => bytes)),

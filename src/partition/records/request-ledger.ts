@@ -50,7 +50,7 @@ export class RequestLedger {
       const counters = this.#countersOf(getU32(bytes, offset), getU64(bytes, offset + 4));
       counters.set(getU64(bytes, offset + 12), this.#offsets.length);
       this.#bytes.push(bytes);
-      this.#offsets.push(offset + ANSWER_HEADER_BYTES);
+      this.#offsets.push(offset);
       this.#indices.push(index);
       offset += answerSizeAt(bytes, offset);
     }
@@ -71,7 +71,7 @@ export class RequestLedger {
     const index = this.#indices[position] ?? 0;
     const offset = this.#offsets[position] ?? 0;
     if (offset === WHOLE) return { index, reply: bytes.slice() };
-    return { index, reply: bytes.slice(offset, offset + getU32(bytes, offset - 4)) };
+    return { index, reply: bytes.slice(offset + ANSWER_HEADER_BYTES, offset + answerSizeAt(bytes, offset)) };
   }
 
   #countersOf(node: number, epoch: number): Map<number, number> {
