@@ -150,14 +150,6 @@ function mayHaveLockHint(number: number | undefined, flags: number): boolean {
   return number === STRING_NUMBER || (number === COLLECTIONS.hash.number && (flags & RECORD_FLAGS.subrecords) === 0);
 }
 
-/** The key record in newly allocated memory. */
-export function encodeKeyRecord(value: Value, expiresAtMs: number, lockMark = NO_MARK): Uint8Array {
-  const bytes = new Uint8Array(encodedSize(value, expiresAtMs, lockMark));
-  const end = encodeKeyRecordInto(bytes, 0, { value, expiresAtMs, lockMark });
-  assert(end === bytes.length, `a record of ${end} bytes was sized as ${bytes.length}`);
-  return bytes;
-}
-
 /** True if the ids in a key record name the slot of their records. Decodes nothing else. */
 export function hasIdSlots(payload: Uint8Array): boolean {
   return ((payload[1] ?? 0) & RECORD_FLAGS.idSlots) !== 0;

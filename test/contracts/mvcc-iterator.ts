@@ -10,10 +10,10 @@ import {
   slotRange,
 } from '../../src/storage/data/keys.ts';
 import { type Query, readPage, type Version } from '../../src/storage/data/mvcc-iterator.ts';
-import { sealHistoryStart, sealRecord } from '../../src/storage/data/records.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
 import { selectKeys } from '../../src/storage/data/selectors.ts';
 import type { DataStore, RecordChange, RecordSource } from '../../src/storage/data/types.ts';
-import { apply, del, key, put, SLOT } from '../storage/data/support.ts';
+import { apply, del, key, put, SLOT, sealHistoryStart } from '../storage/data/support.ts';
 import type { DataStoreHarness } from './data-store.ts';
 
 const history = { retentionMs: 1, heldFloor: 0 };

@@ -6,10 +6,10 @@ import { EXPIRY_INDEX } from '../../src/partition/records/expiry-index.ts';
 import { NO_ENTRY } from '../../src/storage/data/indexes/types.ts';
 import { encodeElementKey, encodePageKey, encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
-import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { storedPayload, withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { pack } from '../../src/values/collections/packed.ts';
 import { runOf } from '../support/answers.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const KEY = encodeRecordKey(1, 0, 'k');
 const ELEMENT = encodeElementKey(1, 'id', 'field');

@@ -10,11 +10,11 @@ import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { RecordChange } from '../../src/storage/data/types.ts';
-import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { MemoryProcess } from '../doubles/memory-process.ts';
 import { drainPromises, StepScheduler } from '../doubles/stepping.ts';
 import { apply, Node, SLOT } from '../storage/data/support.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 describe('a leader that reads which transactions are open', () => {
   it('is not surprised that the next leader has settled one before it was read', async () => {

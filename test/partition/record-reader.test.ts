@@ -6,11 +6,12 @@ import { RecordReader } from '../../src/partition/records/record-reader.ts';
 import { encodePageKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { RecordChange } from '../../src/storage/data/types.ts';
-import { changedPages, encodeKeyRecord } from '../../src/values/codec.ts';
+import { changedPages } from '../../src/values/codec.ts';
 import { byteLength, isStringValue, stringFromBytes } from '../../src/values/string.ts';
 import { MemoryProcess } from '../doubles/memory-process.ts';
 import { StepScheduler } from '../doubles/stepping.ts';
 import { apply, key, Node, SLOT } from '../storage/data/support.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const BYTES = 200 * 16_384;
 

@@ -3,11 +3,11 @@
  * are valid and clients do not use their keys. So only the comparison of replicas (src/cluster/scrub/scrub.ts) can find them,
  * and workloads do not notice them meanwhile.
  */
-import { encodeKeyRecord } from '../../src/values/codec.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import type { World } from './world.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 /** A database that no workload uses. */
 const DATABASE = 15;

@@ -11,7 +11,6 @@ import {
   assembleValue,
   changedPages,
   decodeKeyRecord,
-  encodeKeyRecord,
   encodeKeyRecordInto,
   encodedSize,
   typeOf,
@@ -35,6 +34,7 @@ import {
   stringFromBytes,
 } from '../../src/values/string.ts';
 import type { Value } from '../../src/values/value.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const EXPIRY = 1_700_000_000_123;
 

@@ -1,7 +1,7 @@
 /** Collections in memory against plain maps, through random changes; and the order in which they are scanned. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { decodeKeyRecord, encodeKeyRecord } from '../../src/values/codec.ts';
+import { decodeKeyRecord } from '../../src/values/codec.ts';
 import { ElementTable, ORDER_END } from '../../src/values/collections/element-table.ts';
 import {
   fieldExpiryOf,
@@ -13,6 +13,7 @@ import {
 import { fitted, LargeCollection, packAll, unpack } from '../../src/values/collections/large.ts';
 import { emptyCollection, pack, SMALL_BYTES_MAX, SMALL_COUNT_MAX } from '../../src/values/collections/packed.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const name = fc.oneof(
   fc.integer({ min: 0, max: 30 }).map(String),

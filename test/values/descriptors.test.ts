@@ -2,14 +2,7 @@
 import assert from 'node:assert/strict';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { readBlob, writeBlob } from '../../src/values/blob.ts';
-import {
-  assembleValue,
-  changedPages,
-  decodeKeyRecord,
-  encodedSize,
-  encodeKeyRecord,
-  typeOf,
-} from '../../src/values/codec.ts';
+import { assembleValue, changedPages, decodeKeyRecord, encodedSize, typeOf } from '../../src/values/codec.ts';
 import { ORDER_END } from '../../src/values/collections/element-table.ts';
 import { withFieldExpiry } from '../../src/values/collections/field-ttl.ts';
 import { type CollectionHead, LargeCollection, unpack } from '../../src/values/collections/large.ts';
@@ -23,6 +16,7 @@ import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import { allocate, createSequence, type Sequence } from '../../src/values/sequences/sequence.ts';
 import { PAGE_BYTES, PagedString, ZERO_PAGE } from '../../src/values/string.ts';
 import { descriptorByNumber, descriptorOf, VALUE_TYPES, type Value, type ValueType } from '../../src/values/value.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const ID = '0123456789';
 const AT_MS = 1_700_000_000_000;

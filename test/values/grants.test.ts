@@ -1,11 +1,12 @@
 /** The grants of a lock, compared with a plain list, and their stored pages. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { assembleValue, changedPages, decodeKeyRecord, encodeKeyRecord } from '../../src/values/codec.ts';
+import { assembleValue, changedPages, decodeKeyRecord } from '../../src/values/codec.ts';
 import { Grants, NO_GRANTS, pageNumberOf } from '../../src/values/locks/grants.ts';
 import { type Grant, Lock } from '../../src/values/locks/lock.ts';
 import type { Value } from '../../src/values/value.ts';
 import { pagedSemaphore, permit } from './locks.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const MALFORMED = { code: 'VALUE_MALFORMED' };
 const hex = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString('hex');

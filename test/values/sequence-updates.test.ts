@@ -1,7 +1,7 @@
 /** Updates of sequences, between allocations, restores and round trips through the stored form. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { assembleValue, changedPages, decodeKeyRecord, encodeKeyRecord } from '../../src/values/codec.ts';
+import { assembleValue, changedPages, decodeKeyRecord } from '../../src/values/codec.ts';
 import { sequenceDescriptor } from '../../src/values/sequences/descriptor.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
 import {
@@ -11,6 +11,7 @@ import {
   type SequenceChange,
   update,
 } from '../../src/values/sequences/sequence.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 
 const NOW_MS = 1000;
 

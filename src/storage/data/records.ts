@@ -49,14 +49,6 @@ export function markHistoryStart(sealed: Uint8Array, sealAt: number): void {
   sealed[sealAt + FLAGS_AT] = STARTS_HISTORY;
 }
 
-/** As `sealRecord`, for a record that starts its history. */
-export function sealHistoryStart(key: Uint8Array, timestamp: Timestamp, payload: Uint8Array): Uint8Array {
-  const sealed = sealRecord(key, timestamp, payload);
-  markHistoryStart(sealed, 0);
-  putU32(sealed, 0, checksumOf(key, sealed));
-  return sealed;
-}
-
 /** True if earlier versions of a sealed record are not kept; the seal is not checked. */
 export function startsHistory(sealed: Uint8Array): boolean {
   return sealed[FLAGS_AT] === STARTS_HISTORY;

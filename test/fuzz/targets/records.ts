@@ -39,7 +39,7 @@ import {
   RECORD_HEADER_BYTES,
   RECORD_KINDS,
 } from '../../../src/storage/log/records.ts';
-import { assembleValue, decodeKeyRecord, encodeKeyRecord } from '../../../src/values/codec.ts';
+import { assembleValue, decodeKeyRecord } from '../../../src/values/codec.ts';
 import { ANSWERS_PER_PAGE } from '../../../src/values/sequences/idempotency.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
 import { OrderCounts } from '../../../src/values/collections/order-counts.ts';
@@ -49,6 +49,7 @@ import { stringFromBytes } from '../../../src/values/string.ts';
 import type { FuzzTarget } from '../target.ts';
 import { indexParts } from './indexes.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
+import { encodeKeyRecord } from '../../support/key-records.ts';
 
 const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
 const RENAMED_HEAD = {

@@ -15,14 +15,14 @@ import {
 } from '../../../src/storage/data/keys.ts';
 import { readPage } from '../../../src/storage/data/mvcc-iterator.ts';
 import { readAt, readVersions } from '../../../src/storage/data/past-records.ts';
-import { openVersion, sealHistoryStart, sealRecord } from '../../../src/storage/data/records.ts';
+import { openVersion, sealRecord } from '../../../src/storage/data/records.ts';
 import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
 import type { DataStore, HistoryPolicy, RecordChange } from '../../../src/storage/data/types.ts';
 import { HistoryGone } from '../../../src/storage/data/versions.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
 import { SeededRandom } from '../../doubles/seeded-random.ts';
 import { StepScheduler } from '../../doubles/stepping.ts';
-import { applied, contents, Node, text } from './support.ts';
+import { applied, contents, Node, sealHistoryStart, text } from './support.ts';
 
 interface Entry {
   readonly changes: readonly RecordChange[];

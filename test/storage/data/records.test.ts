@@ -10,11 +10,11 @@ import {
   openVersion,
   SEAL_BYTES,
   sealedTimestamp,
-  sealHistoryStart,
   sealRecord,
   sealTombstone,
   startsHistory,
 } from '../../../src/storage/data/records.ts';
+import { sealHistoryStart } from './support.ts';
 
 const KEY = encodeRecordKey(7, 0, 'key');
 const timestamp = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });

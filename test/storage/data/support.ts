@@ -1,10 +1,12 @@
 /** Records, changes and stores for the tests of the data store. */
 import { strict as assert } from 'node:assert';
+import { putU32 } from '../../../src/base/bytes.ts';
+import { crc32 } from '../../../src/base/checksum.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../../src/base/ids.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import type { DataStoreOptions } from '../../../src/storage/data/options.ts';
 import { encodeRecordKey, recordKeyLength } from '../../../src/storage/data/keys.ts';
-import { sealRecord } from '../../../src/storage/data/records.ts';
+import { markHistoryStart, sealRecord } from '../../../src/storage/data/records.ts';
 import { scrubRange } from '../../../src/storage/data/scrub.ts';
 import { openDataStore } from '../../../src/storage/data/state.ts';
 import type {
@@ -118,4 +120,12 @@ export async function withSeeds(first: number, count: number, run: (seed: number
       );
     }
   }
+}
+
+/** As `sealRecord`, for a record that starts its history. */
+export function sealHistoryStart(recordKey, timestamp, payload) {
+  const sealed = sealRecord(recordKey, timestamp, payload);
+  markHistoryStart(sealed, 0);
+  putU32(sealed, 0, crc32(Buffer.concat([recordKey, sealed.subarray(4)])));
+  return sealed;
 }
