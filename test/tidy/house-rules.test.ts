@@ -145,6 +145,15 @@ describe('house rules', () => {
     assert.deepEqual(missing, []);
   });
 
+  it('every program that `npm run compat` starts exists', () => {
+    const programs = [...readProjectFile('compat/run.ts').matchAll(/program: '(.+?)'/g)].map(([, path]) => path);
+    assert.ok(programs.length > 0);
+    assert.deepEqual(
+      programs.filter((program) => !compat.some(({ path }) => path === `compat/${program}`)),
+      [],
+    );
+  });
+
   it('every script that CI calls exists', () => {
     const { scripts } = JSON.parse(readProjectFile('package.json')) as Manifest;
     const text = readProjectFile('.ci/run') + readProjectFile('.ci/nightly');
