@@ -1,5 +1,5 @@
 /** Opens the replicas that the member list, a split or a merge places on this node. */
-import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Slot, type NodeId } from '../../base/ids.ts';
+import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP, SLOT_COUNT, type Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
 import type { EphemeralView } from '../../commands/framework/view.ts';
 import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.ts';
@@ -16,7 +16,7 @@ import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
 import type { RaftMessages } from '../members/raft-messages.ts';
-import { createInflightSum } from './inflight-bytes.ts';
+import { inflightBytesTo } from './inflight-bytes.ts';
 import type { InheritedState } from './inherited-state.ts';
 import { isFrozen, type LocalPlacement, localPlacements, overlap } from './local-placements.ts';
 import { MergeIn, type MergeInEvents } from './merge-in.ts';
@@ -57,7 +57,6 @@ export class NodeReplicas {
   readonly #startingTimeoutMs: number;
   readonly #components: NodeReplicasHost;
   readonly #durableHost: ReplicaHost<Replica>;
-  readonly #inflightBytesTo: (node: NodeId) => number;
   /** Groups that have begun, or begun again, and are not open yet. */
   readonly #begun = new Map<GroupId, InheritedState>();
   /** The replicas of a store share its lists of names. */
@@ -75,7 +74,6 @@ export class NodeReplicas {
     this.#startingTimeoutMs = options.settings.values['command-timeout'];
     this.#components = components;
     this.#durableHost = components.hostOf(engine.durable);
-    this.#inflightBytesTo = createInflightSum(() => engine.ticking, options.platform.clock);
     this.splitOff = new SplitOff(engine, this.#begun);
     this.#removal = new ReplicaRemoval(options, components, this);
     this.mergeIn = new MergeIn(options, components, {
@@ -248,7 +246,7 @@ export class NodeReplicas {
       quarantine: installed === undefined ? quarantine : null,
       electionTicks: electionTicksOf(values),
       firstTimeout,
-      inflightBytesTo: this.#inflightBytesTo,
+      inflightBytesTo: (node) => inflightBytesTo(this.#components.engine.ticking, node),
       // A new group has had no leader, so there is no lease to wait for.
       usesLeases: values['read-consistency'] === 'lease' && (begun === undefined || hasLog),
     });
