@@ -3,7 +3,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { followerOf } from '../snapshots/peers.ts';
 
-/** It visits all groups, but only a group that has a long append in flight asks (raft/replication.ts). */
+/** Visits all active groups. A group calls it only with at least `appendBytesMax` in flight (raft/replication.ts). */
 export function inflightBytesTo(replicas: Iterable<Replica>, node: NodeId): number {
   let bytes = 0;
   for (const replica of replicas) bytes += followerOf(replica, node)?.inflights.bytes ?? 0;

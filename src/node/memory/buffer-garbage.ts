@@ -1,6 +1,6 @@
 /**
  * Collects dead buffers early while the process is close to the memory of its machine or container. With 512 MB,
- * that lowers the peak under floods by a tenth (test/bin/small-machine.nightly.test.ts prints it).
+ * that lowers the peak under floods by 10 to 15 % (test/bin/small-machine.nightly.test.ts prints it).
  *
  * V8 begins to mark only after 32 to 64 MB of new buffers, and long requests can bring in more before it has finished.
  * The allocator then keeps most of that peak. A full collection at once is cheap while the heap itself is small.
