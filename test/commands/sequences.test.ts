@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { ONCE_NAMESPACE, SEQUENCE_NAMESPACE } from '../../src/values/value.ts';
 import { decodeKeyRecord } from '../../src/values/codec.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 import { Client } from './client.ts';
 import { goldenSuite } from './golden-suite.ts';
-import { encodeKeyRecord } from '../support/key-records.ts';
 
 describe('sequences commands', () => {
   goldenSuite('sequences');

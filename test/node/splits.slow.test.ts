@@ -6,10 +6,10 @@ import { carriedAnswersKey } from '../../src/partition/records/carried-answers.t
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
-import { encodeKeyRecord } from '../support/key-records.ts';
 
 const KEYS = 40;
 

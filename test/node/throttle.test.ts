@@ -34,7 +34,14 @@ describe('rate limits and updates of sequences', () => {
       assert.deepEqual([await last(words, 'KAHUNA.LOCK BREAK limit'), await remaining('limit')], [0, 1], words);
   });
 
-  it('are told from a lock whose owner looks like the state of one', async () => {
+  it('get no token, even if lock-keys matches them', async () => {
+    scene = await Scene.start();
+    await last('CONFIG SET lock-keys lim*', limitOf('limit'), 'PEXPIRE limit 9000000', 'SET limit:lock me NX PX 9000');
+    assert.equal(await last(`KAHUNA.LOCK TOKEN limit OWNER ${await last('GET limit')}`), null);
+    assert.ok((await last('KAHUNA.LOCK TOKEN limit:lock OWNER me')) > 0);
+  });
+
+  it('are distinguished from a lock whose owner looks like the state of one', async () => {
     scene = await Scene.start();
     await last(limitOf('limit'));
     await last(`SET lock ${await last('GET limit')} NX PX 9000`);

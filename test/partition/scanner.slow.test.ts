@@ -8,10 +8,10 @@ import { tagOfSlot } from '../../src/base/slots.ts';
 import { Scanner } from '../../src/partition/records/scanner.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { apply, Node } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
-import { encodeKeyRecord } from '../support/key-records.ts';
 
 /** Elements of `*2 $cursor <cursor> *n …`. */
 function page(answer: string): { readonly cursor: string; readonly keys: readonly string[] } {

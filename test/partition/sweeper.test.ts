@@ -8,12 +8,12 @@ import { type Swept, SweptKeys } from '../../src/partition/leader/swept-keys.ts'
 import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { apply, contents, del, key, Node, put, SLOT } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
 import { A, World } from './transaction-world.ts';
-import { encodeKeyRecord } from '../support/key-records.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -5,9 +5,9 @@
  */
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
+import { encodeKeyRecord } from '../support/key-records.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import type { World } from './world.ts';
-import { encodeKeyRecord } from '../support/key-records.ts';
 
 /** A database that no workload uses. */
 const DATABASE = 15;

@@ -46,10 +46,10 @@ import { OrderCounts } from '../../../src/values/collections/order-counts.ts';
 import { exclusiveLock, semaphore } from '../../values/locks.ts';
 import { createSequence } from '../../../src/values/sequences/sequence.ts';
 import { stringFromBytes } from '../../../src/values/string.ts';
+import { encodeKeyRecord } from '../../support/key-records.ts';
 import type { FuzzTarget } from '../target.ts';
 import { indexParts } from './indexes.ts';
 import { codecTarget, refusedOr } from './round-trip.ts';
-import { encodeKeyRecord } from '../../support/key-records.ts';
 
 const RENAMED_ID = `${'\x80'.repeat(10)}\x01\x02`;
 const RENAMED_HEAD = {

@@ -122,8 +122,8 @@ export async function withSeeds(first: number, count: number, run: (seed: number
   }
 }
 
-/** As `sealRecord`, for a record that starts its history. */
-export function sealHistoryStart(recordKey, timestamp, payload) {
+/** As `sealRecord`, for a record that starts its history. It computes the checksum independently of the product. */
+export function sealHistoryStart(recordKey: Uint8Array, timestamp: Timestamp, payload: Uint8Array): Uint8Array {
   const sealed = sealRecord(recordKey, timestamp, payload);
   markHistoryStart(sealed, 0);
   putU32(sealed, 0, crc32(Buffer.concat([recordKey, sealed.subarray(4)])));
