@@ -24,12 +24,7 @@ export class SmallDisk {
   static make(folder: string, nodeName: string, size: string): SmallDisk {
     const mount = join(folder, `${nodeName}.disk`);
     mkdirSync(mount);
-    const made = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${size},mode=0700`, 'kahuna-chaos', mount], {
-      encoding: 'utf8',
-    });
-    if (made.status !== 0) {
-      throw new Error(`a small file system cannot be mounted (that needs root): ${made.error?.message ?? made.stderr}`);
-    }
+    mustMount('-t', 'tmpfs', '-o', `size=${size},mode=0700`, 'kahuna-chaos', mount);
     const disk = new SmallDisk(nodeName, mount);
     // The file system must be removed before the folder around it, in whatever way the test ends.
     process.prependOnceListener('exit', () => disk.remove());
@@ -71,6 +66,11 @@ export class SmallDisk {
     rmSync(this.#ballast);
   }
 
+  grow(bytes: number): void {
+    const { blocks, bsize } = statfsSync(this.#mount);
+    mustMount('-o', `remount,size=${blocks * bsize + bytes}`, this.#mount);
+  }
+
   /** Copies the content to a folder that remains. */
   keep(folder: string): void {
     cpSync(this.dataFolder, folder, { recursive: true });
@@ -86,6 +86,12 @@ export class SmallDisk {
   get #ballast(): string {
     return join(this.#mount, 'ballast');
   }
+}
+
+function mustMount(...args: readonly string[]): void {
+  const { status, error, stderr } = spawnSync('mount', args, { encoding: 'utf8' });
+  if (status !== 0)
+    throw new Error(`a small file system cannot be mounted (that needs root): ${error?.message ?? stderr}`);
 }
 
 function tryWrite(file: number, size: number): number {
