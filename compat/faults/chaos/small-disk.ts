@@ -12,7 +12,10 @@ const PIECE_BYTES = 256 * 1024;
 
 export class SmallDisk {
   readonly nodeName: string;
+  /** The wall times at which the faults of this disk have ended their writes. */
+  readonly faultTimesMs: number[] = [];
   readonly #mount: string;
+  #extraBytes = 0;
   #isRemoved = false;
 
   private constructor(nodeName: string, mount: string) {
@@ -66,9 +69,12 @@ export class SmallDisk {
     rmSync(this.#ballast);
   }
 
-  grow(bytes: number): void {
+  /** Grows to this many bytes above its first size. It never shrinks, because the space may be in use. */
+  allowExtra(bytes: number): void {
+    if (bytes <= this.#extraBytes) return;
     const { blocks, bsize } = statfsSync(this.#mount);
-    mustMount('-o', `remount,size=${blocks * bsize + bytes}`, this.#mount);
+    mustMount('-o', `remount,size=${blocks * bsize + bytes - this.#extraBytes}`, this.#mount);
+    this.#extraBytes = bytes;
   }
 
   /** Copies the content to a folder that remains. */
@@ -90,8 +96,7 @@ export class SmallDisk {
 
 function mustMount(...args: readonly string[]): void {
   const { status, error, stderr } = spawnSync('mount', args, { encoding: 'utf8' });
-  if (status !== 0)
-    throw new Error(`a small file system cannot be mounted (that needs root): ${error?.message ?? stderr}`);
+  if (status !== 0) throw new Error(`mount ${args.join(' ')} has failed (it needs root): ${error?.message ?? stderr}`);
 }
 
 function tryWrite(file: number, size: number): number {

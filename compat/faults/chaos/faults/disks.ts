@@ -4,10 +4,11 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
+import { msOfTimestamp } from '../../../../src/base/hlc.ts';
 import { RespClient } from '../../../harness/client.ts';
 import type { KahunaNode } from '../../../harness/kahuna.ts';
 import { folderSize } from '../../../harness/process.ts';
-import { itemsOf, textOf } from '../../../harness/resp.ts';
+import { textOf } from '../../../harness/resp.ts';
 import { waitFor } from '../../../harness/wait.ts';
 import { DATA_GROUP, replicasOf } from '../status.ts';
 import { type FaultContext, type FaultPlan, type FaultRow, followers } from './fault.ts';
@@ -16,7 +17,7 @@ import { type FaultContext, type FaultPlan, type FaultRow, followers } from './f
 const FILL_DATABASE = 7;
 const FILL_BYTES = 200_000;
 const FILL_COUNT = 100;
-/** A snapshot takes this much free space for each byte of its records (docs/reference/resources.md). */
+/** A snapshot takes up to this much free space for each byte of its records (docs/reference/resources.md). */
 const SPACE_PER_SNAPSHOT_BYTE = 2.25;
 const FILL_TIMEOUT_MS = 20_000;
 const RESTORE_TIMEOUT_MS = 30_000;
@@ -61,11 +62,11 @@ function fullDisk({ cluster, disk }: FaultContext): FaultPlan {
       node.start();
       await node.untilReady(START_TIMEOUT_MS);
       await untilDisk(node, 'a full disk', (info) => !/disk_status:ok/.test(info));
-      const retainedBytes = await writeThrough(node);
+      await writeThrough(node);
+      disk.faultTimesMs.push(Date.now());
       if (!node.isRunning) throw new Error(`${node.name} ended on a full disk\n${node.process.logTail()}`);
       disk.free();
-      // Otherwise the partition would outgrow the disk after two faults, and the node could never recover.
-      disk.grow(SPACE_PER_SNAPSHOT_BYTE * retainedBytes);
+      await makeRoomForOldVersions(node, disk);
       return `${taken} bytes taken; it started and served; ${disk.freeBytes} bytes free again`;
     },
   };
@@ -87,11 +88,8 @@ async function untilDisk(node: KahunaNode, what: string, holds: (info: string) =
   }
 }
 
-/**
- * Clients of the full node can still write, because the other nodes have space. Resolves with the bytes that stay
- * in the partition as old versions.
- */
-async function writeThrough(node: KahunaNode): Promise<number> {
+/** Clients of the full node can still write, because the other nodes have space. */
+async function writeThrough(node: KahunaNode): Promise<void> {
   const client = await RespClient.connect(node.endpoint);
   try {
     await client.must('SELECT', FILL_DATABASE);
@@ -102,19 +100,22 @@ async function writeThrough(node: KahunaNode): Promise<number> {
       });
     }
     await client.outcome('DEL', 'chaos:fill');
-    return (await keepsOldVersions(client)) ? FILL_COUNT * FILL_BYTES : 0;
   } finally {
     client.close();
   }
 }
 
-/** True if a workload has a hold, or if `version-retention` outlasts a fault. */
-async function keepsOldVersions(client: RespClient): Promise<boolean> {
-  const [, retentionMs] = itemsOf(await client.must('CONFIG', 'GET', 'version-retention'));
-  const holds = await waitFor({ what: 'the list of holds', timeoutMs: FILL_TIMEOUT_MS, everyMs: 50 }, () =>
-    client.must('KAHUNA.HOLD', 'LIST'),
-  );
-  return itemsOf(holds).length > 0 || Number(textOf(retentionMs)) > FILL_TIMEOUT_MS;
+/**
+ * Holds and `version-retention` keep what the faults have written. That enlarges the snapshot which the node needs, so
+ * after two faults it would not fit.
+ */
+async function makeRoomForOldVersions(node: KahunaNode, disk: SmallDisk): Promise<void> {
+  const client = await RespClient.connect(node.endpoint);
+  const floor = await waitFor({ what: 'the oldest retained timestamp', timeoutMs: FILL_TIMEOUT_MS, everyMs: 50 }, () =>
+    client.must('KAHUNA.HOLD', 'FLOOR'),
+  ).finally(() => client.close());
+  const retained = disk.faultTimesMs.filter((ms) => ms > msOfTimestamp(Number(textOf(floor))));
+  disk.allowExtra(SPACE_PER_SNAPSHOT_BYTE * retained.length * FILL_COUNT * FILL_BYTES);
 }
 
 /**
