@@ -41,7 +41,7 @@ export function isLockKey(lockKeys: LockKeys | null, key: string, state: KeyStat
   return hasTokens(state.lockMark) || isListedKey(lockKeys, key, state);
 }
 
-/** True for a lock or a rate limit. Eviction spares it, but a lock hint without a TTL counts only for a time. */
+/** True for a lock or a rate limit. Eviction spares it, except where `mayEvict` lets a lock hint lapse. */
 export function isProtected(lockKeys: LockKeys | null, key: string, state: KeyState): boolean {
   const { value, lockMark } = state;
   return lockKeys === null ? lockMark?.hasHint === true : lockKeys(key) || isRateLimit(value, lockMark);
