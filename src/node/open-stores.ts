@@ -32,15 +32,20 @@ const JOURNALS_PER_WRITE_BUFFER = 8;
  */
 const BUFFER_SPREAD = 1 / 8;
 
+export interface StoreRequest {
+  readonly directory: string;
+  readonly checkpoints: Checkpoints;
+  readonly writeBufferBytes: number;
+  readonly spareBytes: () => number;
+}
+
 export interface StoreOptions {
   readonly platform: Platform;
   readonly settings: Settings;
   readonly log: Logger;
   /** Opens the ordered store in a directory, after checking its files. */
   readonly openStore: (
-    directory: string,
-    checkpoints: Checkpoints,
-    writeBufferBytes: number,
+    request: StoreRequest,
   ) => Promise<{ readonly store: KeyValueStore; readonly isTailTorn: boolean }>;
   /** See IndexOptions. Absent = a share of the write buffer. */
   readonly indexJournalBytes?: number;
@@ -100,11 +105,12 @@ export async function openStores(
   const ownShare = 1 - BUFFER_SPREAD * random.float();
   const { writeBufferBytes } = space.sizes;
   const journalBytes = options.indexJournalBytes ?? writeBufferBytes / JOURNALS_PER_WRITE_BUFFER;
-  const { store, isTailTorn } = await options.openStore(
-    dataDirectory,
+  const { store, isTailTorn } = await options.openStore({
+    directory: dataDirectory,
     checkpoints,
-    Math.ceil(ownShare * writeBufferBytes),
-  );
+    writeBufferBytes: Math.ceil(ownShare * writeBufferBytes),
+    spareBytes: () => space.spareBytes,
+  });
   if ((storedFormat(store) ?? Number.POSITIVE_INFINITY) < known[0].dataFormat)
     await listening(awaitUpgradedMajority(check, listenAddressOf(settings.values, topology)));
   space.storeBytes = await store.approximateSize(WHOLE_STORE);

@@ -9,8 +9,8 @@ describe('the write buffers of replicas', () => {
     const world = new SmallCluster({ members, values: { 'data-write-buffer-size': BUFFER_BYTES } });
     const shares = new Set();
     for (const name of members) {
-      const openStore = (_directory, _checkpoints, bytes) => {
-        shares.add(bytes / BUFFER_BYTES);
+      const openStore = ({ writeBufferBytes }) => {
+        shares.add(writeBufferBytes / BUFFER_BYTES);
         return Promise.resolve({ store: world.machine(name).device.open(), isTailTorn: false });
       };
       await world.start(name, {}, {}, { openStore });

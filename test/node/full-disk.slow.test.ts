@@ -74,6 +74,26 @@ function haveCaughtUp({ nodes }: Scene): boolean {
   return new Set(applied).size === 1;
 }
 
+describe('the disk space that removed tables may keep', () => {
+  it('ends before the reserve begins', async () => {
+    const cluster = new SmallCluster({ members: ['n1'], values: {} });
+    const machine = cluster.machine('n1');
+    limitSpace(machine, 4 * DISK_BYTES);
+    let spareBytes = () => Number.NaN;
+    const openStore = (request) => {
+      spareBytes = request.spareBytes;
+      return Promise.resolve({ store: machine.device.open(), isTailTorn: false });
+    };
+    const node = await cluster.start('n1', {}, {}, { openStore });
+    await cluster.ready(node);
+    const { disk } = node.cluster;
+    assert.ok(spareBytes() > 0 && spareBytes() < disk.freeBytes - disk.reserveBytes, String(spareBytes()));
+    fillDisk(machine, 1.75 * disk.reserveBytes);
+    await cluster.time.pass(1_000);
+    assert.deepEqual([disk.level, spareBytes()], ['ok', 0]);
+  });
+});
+
 describe('a disk that fills up', () => {
   let scene: Scene;
   afterEach(() => {

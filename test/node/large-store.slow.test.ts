@@ -8,7 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import { Level } from 'level';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { silentLogger } from '../../src/base/log.ts';
-import { createDatabase } from '../../src/node/leveldb/database.ts';
+import { createDatabase, TABLE_BYTES } from '../../src/node/leveldb/database.ts';
 import { FileListing } from '../../src/node/leveldb/file-listing.ts';
 import { HeldFiles } from '../../src/node/leveldb/held-files.ts';
 import { KeyFilter } from '../../src/node/leveldb/key-filter.ts';
@@ -34,9 +34,10 @@ describe('a store that exceeds its cache', () => {
   let directory: string;
   let store;
   let values: Buffer[];
+  let spareBytes: number;
 
   async function open(writeBufferBytes = 64 * 1024): Promise<void> {
-    const sizes = { cacheBytes: CACHE_BYTES, writeBufferBytes, readerScript: READER };
+    const sizes = { cacheBytes: CACHE_BYTES, writeBufferBytes, readerScript: READER, spareBytes: () => spareBytes };
     const platform = { disk: nodeDisk, process: new MemoryProcess(), log: silentLogger };
     ({ store } = await openPlatformStore({ directory, ...platform, ...sizes }));
   }
@@ -63,6 +64,7 @@ describe('a store that exceeds its cache', () => {
   beforeEach(async () => {
     directory = mkdtempSync(join(tmpdir(), 'kahuna-large-'));
     values = [];
+    spareBytes = Number.POSITIVE_INFINITY;
     await open();
   });
 
@@ -185,11 +187,22 @@ describe('a store that exceeds its cache', () => {
     await waitFor({ what: 'a second descriptor', timeoutMs: 10_000, everyMs: 20 }, isHeld);
   });
 
+  it('holds no more tables than fit into the spare disk space', async function () {
+    if (!existsSync('/proc/self/fd')) this.skip();
+    await grow();
+    for (const digit of [1, 2, 3]) writeFileSync(join(directory, `99999${digit}.ldb`), 'table');
+    for (const count of [3, 1, 0]) {
+      spareBytes = (count + 0.5) * TABLE_BYTES;
+      const isHeld = () => descriptorCount(join(directory, '99999')) === count;
+      await waitFor({ what: `${count} held tables`, timeoutMs: 10_000, everyMs: 20 }, isHeld);
+    }
+  });
+
   it('frees a removed table only after its removal has returned', async function () {
     if (!existsSync('/proc/self/fd')) this.skip();
     const path = join(directory, '999999.ldb');
     const isOpen = () => descriptorCount(path) > 0;
-    const files = new HeldFiles(directory, 1);
+    const files = new HeldFiles(directory, 1, () => spareBytes);
     writeFileSync(path, 'table');
     await files.update(['1.ldb', '999999.ldb']);
     rmSync(path);

@@ -44,10 +44,9 @@ async function start(directory, madeAtMs, given) {
     version: '0.0.0',
     facts: unknownProcess,
     configPath: '',
-    openStore: (path, checkpoints) =>
+    openStore: (request) =>
       openPlatformStore({
-        directory: path,
-        checkpoints,
+        ...request,
         disk: platform.disk,
         process: platform.process,
         log: silentLogger,

@@ -8,7 +8,7 @@ const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
  * A compaction syncs each table at once, and the syncs of the Raft log queue behind it. With tables of 8 MiB, a lock
  * takes half as long again during a bulk load (bench: compat/bench/growth).
  */
-const TABLE_BYTES = 2 * 1024 * 1024;
+export const TABLE_BYTES = 2 * 1024 * 1024;
 /** A compaction makes a system call for each block. At the default of 4 KiB, these take half of its CPU time. */
 const BLOCK_BYTES = 16 * 1024;
 /** LevelDB maps this many tables into memory. Each further one that it keeps open takes a descriptor. */

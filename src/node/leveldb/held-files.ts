@@ -4,20 +4,26 @@
  * LevelDB removes the inputs of a compaction while it holds its mutex, so all reads and writes wait meanwhile. Freeing
  * the blocks and cached pages of a file takes milliseconds for each megabyte. The kernel does that only when the last
  * descriptor is closed. So this class holds each file open, and closes it once its name is gone.
+ *
+ * Until then the file keeps its space, and LevelDB may run several compactions meanwhile. The disk's reserve has room
+ * for only one, so the held files must fit into the space that is free beyond it.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rethrowIfBug } from '../../base/assert.ts';
+import { TABLE_BYTES } from './database.ts';
 
 export class HeldFiles {
   readonly #directory: string;
   readonly #countMax: number;
+  readonly #spareBytes: () => number;
   readonly #files = new Map<string, FileHandle>();
   #updating: Promise<void> | null = null;
 
-  constructor(directory: string, countMax: number) {
+  constructor(directory: string, countMax: number, spareBytes: () => number) {
     this.#directory = directory;
     this.#countMax = countMax;
+    this.#spareBytes = spareBytes;
   }
 
   /**
@@ -34,8 +40,9 @@ export class HeldFiles {
 
   /** The newest files are replaced soonest. */
   #newestOf(names: readonly string[]): ReadonlySet<string> {
-    if (names.length <= this.#countMax) return new Set(names);
-    return new Set([...names].sort((a, b) => parseInt(b, 10) - parseInt(a, 10)).slice(0, this.#countMax));
+    const count = Math.min(this.#countMax, Math.floor(this.#spareBytes() / TABLE_BYTES));
+    if (names.length <= count) return new Set(names);
+    return new Set([...names].sort((a, b) => parseInt(b, 10) - parseInt(a, 10)).slice(0, count));
   }
 
   async #hold(names: ReadonlySet<string>): Promise<void> {

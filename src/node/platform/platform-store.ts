@@ -55,6 +55,7 @@ import { inspect, repairOnce } from '../leveldb/repair.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
 import { WriteBehind } from '../leveldb/write-behind.ts';
 import { WriteGate } from '../leveldb/write-gate.ts';
+import type { StoreRequest } from '../open-stores.ts';
 
 export interface PlatformStoreOptions {
   readonly directory: string;
@@ -70,6 +71,8 @@ export interface PlatformStoreOptions {
   readonly cacheBytes?: number;
   /** Size at which a write-ahead file and its memtable are replaced; memory use is up to twice that. */
   readonly writeBufferBytes?: number;
+  /** Returns the disk space that removed files may keep for a moment. Default: none. */
+  readonly spareBytes?: () => number;
   /** The program of the reader threads. Without it, all point reads block. */
   readonly readerScript?: URL | undefined;
 }
@@ -91,10 +94,9 @@ export function storeOpener(
   values: Pick<SettingValues, 'data-cache-size'>,
   log: Logger,
   readerScript?: URL,
-): (directory: string, checkpoints: Checkpoints, writeBufferBytes: number) => ReturnType<typeof openPlatformStore> {
+): (request: StoreRequest) => ReturnType<typeof openPlatformStore> {
   const cacheBytes = values['data-cache-size'];
-  return (directory, checkpoints, writeBufferBytes) =>
-    openPlatformStore({ directory, checkpoints, disk, process, log, cacheBytes, writeBufferBytes, readerScript });
+  return (request) => openPlatformStore({ ...request, disk, process, log, cacheBytes, readerScript });
 }
 
 /**
@@ -155,7 +157,7 @@ class LevelStore implements KeyValueStore {
     this.#options = options;
     this.#database = database;
     this.#levelZero = new LevelZero(database, options.writeBufferBytes);
-    this.#heldFiles = new HeldFiles(options.directory, storeFilesMax('heldFiles'));
+    this.#heldFiles = new HeldFiles(options.directory, storeFilesMax('heldFiles'), options.spareBytes ?? (() => 0));
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {

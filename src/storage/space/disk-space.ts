@@ -166,8 +166,13 @@ export class DiskSpace implements DiskReport {
     return this.#ballast.bytes;
   }
 
+  /** The space that can be used before the disk is tight. */
+  get spareBytes(): number {
+    return this.level === 'ok' ? Math.max(0, this.#availableBytes - TIGHT * this.reserveBytes) : 0;
+  }
+
   get isTight(): boolean {
-    return this.level !== 'ok' || this.#availableBytes < TIGHT * this.reserveBytes;
+    return this.spareBytes === 0;
   }
 
   get isExhausted(): boolean {
@@ -185,8 +190,8 @@ export class DiskSpace implements DiskReport {
   }
 
   get writeBytesMax(): number {
-    const spareBytes = Math.max(this.#availableBytes - this.#uncoveredBytes(), COPIES_MAX * ORDINARY_WRITE_BYTES);
-    return Math.floor(Math.min(this.#usableBytes(), spareBytes) / COPIES_MAX);
+    const roomBytes = Math.max(this.#availableBytes - this.#uncoveredBytes(), COPIES_MAX * ORDINARY_WRITE_BYTES);
+    return Math.floor(Math.min(this.#usableBytes(), roomBytes) / COPIES_MAX);
   }
 
   /**
