@@ -67,6 +67,16 @@ describe('a node that was absent', () => {
     });
   }
 
+  it('gets what it has missed although the compressed tables are smaller', async () => {
+    for (const name of THREE) {
+      const { data } = scene.replicaAt(name, 1);
+      const sizeOf = data.sizeOf.bind(data);
+      data.sizeOf = async (range) => (await sizeOf(range)) / 10;
+    }
+    await miss('n3', 8);
+    assert.equal(await comeBack('n3'), 0);
+  });
+
   it('gets what it has missed from a leader that was a follower meanwhile', async () => {
     await miss('n3', 8);
     await scene.stop('n1');

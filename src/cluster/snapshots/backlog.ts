@@ -40,6 +40,7 @@ import { TokenBucket } from '../token-bucket.ts';
 import type { BacklogWindow } from './backlog-window.ts';
 import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
+import { snapshotBytesOf } from './snapshot-size.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /**
@@ -109,6 +110,8 @@ export class Backlog {
   #keptIndex: LogIndex;
   /** The files up to here are sent, or about to be sent. */
   #sentIndex: LogIndex = 0;
+  /** The latest estimate of the partition's uncompressed size. It is renewed when the backlog outgrows it. */
+  #partitionBytes = 0;
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
@@ -186,9 +189,11 @@ export class Backlog {
     const settings = this.#followsSnapshot ? 'snapshot-rate or log-memory-size' : 'log-memory-size';
     if (bytes > bytesMax) throw new Error(`clients have written more than ${bytesMax} bytes; raise ${settings}`);
     if (disks !== undefined && disks.space.level !== 'ok') throw new Error('the disk is below its reserve');
-    // The size of the tables lacks the latest writes.
-    if (!this.#followsSnapshot && bytes > 2 * ((await data.sizeOf(range)) + window.keepBytes))
-      throw new Error('a snapshot is smaller');
+    // The estimate may lack the latest writes.
+    const isSnapshotSmaller = (): boolean => bytes > 2 * (this.#partitionBytes + window.keepBytes);
+    if (this.#followsSnapshot || !isSnapshotSmaller()) return;
+    this.#partitionBytes = await snapshotBytesOf(data, range);
+    if (isSnapshotSmaller()) throw new Error('a snapshot is smaller');
   }
 
   /** The entries of the next file; none while the log can hold them, or they are too few. */
