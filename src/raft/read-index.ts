@@ -43,8 +43,6 @@ interface Round {
 export class ReadQueue {
   /** The round that the latest heartbeats carry. Rounds start above 1 and never decrease while a node is leader. */
   round = 1;
-  /** Latest round known to be confirmed. */
-  confirmed = 0;
   private open: PendingRead[] = [];
   private waiting: Round[] = [];
 
@@ -77,7 +75,6 @@ export class ReadQueue {
 
   /** Removes and returns the reads of confirmed rounds whose index is committed, oldest first. */
   release(confirmed: number, commit: LogIndex): readonly PendingRead[] {
-    if (confirmed > this.confirmed) this.confirmed = confirmed;
     let rounds = 0;
     for (const round of this.waiting) {
       // The last read of a round has the highest index, because the commit index never decreases.
@@ -95,7 +92,6 @@ export class ReadQueue {
     this.open = [];
     this.waiting = [];
     this.round = 1;
-    this.confirmed = 0;
     return dropped;
   }
 }

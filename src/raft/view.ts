@@ -142,16 +142,6 @@ export class RaftView {
     );
   }
 
-  /** Leader: the read round that the latest heartbeats carry. If a Ready raises it, a lease starts at that time. */
-  get readRound(): number {
-    return this.state.reads.round;
-  }
-
-  /** Leader: the latest read round that a quorum has confirmed. */
-  get readRoundConfirmed(): number {
-    return this.state.reads.confirmed;
-  }
-
   /** Leader: false if a transfer was tried in this term, because stickiness does not protect a lease then. */
   get isLeaseAllowed(): boolean {
     return this.hasCommittedOwnTerm && !this.state.isLeaseBroken;

@@ -132,11 +132,14 @@ export class Observer {
     this.seenConf = core.confState;
   }
 
+  /** Every confirmed round grants a lease here. A driver takes only those of its own reads, which begin no later. */
   private observeLease(core: RaftCore): void {
     if (!this.world.profile.isLeased || core.role !== 'leader') return;
-    if (!this.roundStarts.has(core.readRound)) this.roundStarts.set(core.readRound, this.world.now);
-    if (core.readRoundConfirmed > this.seenConfirmed) {
-      this.seenConfirmed = core.readRoundConfirmed;
+    const { reads, tracker } = core.state;
+    const [round, confirmed] = [reads.round, tracker.confirmedRound()];
+    if (!this.roundStarts.has(round)) this.roundStarts.set(round, this.world.now);
+    if (confirmed > this.seenConfirmed) {
+      this.seenConfirmed = confirmed;
       const since = this.roundStarts.get(this.seenConfirmed) ?? 0;
       this.leaseUntil = since + (this.world.profile.raft.electionTicks - 1) * TICK;
     }
