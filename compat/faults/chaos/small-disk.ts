@@ -12,15 +12,14 @@ const PIECE_BYTES = 256 * 1024;
 
 export class SmallDisk {
   readonly nodeName: string;
-  /** The wall times at which the faults of this disk have ended their writes. */
-  readonly faultTimesMs: number[] = [];
   readonly #mount: string;
-  #extraBytes = 0;
+  readonly #firstBytes: number;
   #isRemoved = false;
 
   private constructor(nodeName: string, mount: string) {
     this.nodeName = nodeName;
     this.#mount = mount;
+    this.#firstBytes = this.#totalBytes;
   }
 
   /** Throws if this machine does not allow it. */
@@ -71,10 +70,8 @@ export class SmallDisk {
 
   /** Grows to this many bytes above its first size. It never shrinks, because the space may be in use. */
   allowExtra(bytes: number): void {
-    if (bytes <= this.#extraBytes) return;
-    const { blocks, bsize } = statfsSync(this.#mount);
-    mustMount('-o', `remount,size=${blocks * bsize + bytes - this.#extraBytes}`, this.#mount);
-    this.#extraBytes = bytes;
+    const size = this.#firstBytes + bytes;
+    if (size > this.#totalBytes) mustMount('-o', `remount,size=${size}`, this.#mount);
   }
 
   /** Copies the content to a folder that remains. */
@@ -87,6 +84,11 @@ export class SmallDisk {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
     spawnSync('umount', ['-l', this.#mount]);
+  }
+
+  get #totalBytes(): number {
+    const { blocks, bsize } = statfsSync(this.#mount);
+    return blocks * bsize;
   }
 
   get #ballast(): string {

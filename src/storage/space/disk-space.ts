@@ -87,7 +87,7 @@ const COPIES_MAX = 3;
  */
 const ORDINARY_WRITE_BYTES = 1024 * 1024;
 /** Disk space that an installation takes for each staged byte: compactions keep some records twice for a while. */
-const INSTALLED_PER_STAGED = 1.25;
+export const INSTALLED_PER_STAGED = 1.25;
 /** The share of the free space that a new segment of the log may take. */
 const SEGMENT_SHARE_OF_FREE = 1 / 8;
 /**

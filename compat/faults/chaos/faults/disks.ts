@@ -5,11 +5,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { msOfTimestamp } from '../../../../src/base/hlc.ts';
+import { INSTALLED_PER_STAGED } from '../../../../src/storage/space/disk-space.ts';
 import { RespClient } from '../../../harness/client.ts';
 import type { KahunaNode } from '../../../harness/kahuna.ts';
 import { folderSize } from '../../../harness/process.ts';
 import { textOf } from '../../../harness/resp.ts';
 import { waitFor } from '../../../harness/wait.ts';
+import type { SmallDisk } from '../small-disk.ts';
 import { DATA_GROUP, replicasOf } from '../status.ts';
 import { type FaultContext, type FaultPlan, type FaultRow, followers } from './fault.ts';
 
@@ -17,12 +19,13 @@ import { type FaultContext, type FaultPlan, type FaultRow, followers } from './f
 const FILL_DATABASE = 7;
 const FILL_BYTES = 200_000;
 const FILL_COUNT = 100;
-/** A snapshot takes up to this much free space for each byte of its records (docs/reference/resources.md). */
-const SPACE_PER_SNAPSHOT_BYTE = 2.25;
 const FILL_TIMEOUT_MS = 20_000;
 const RESTORE_TIMEOUT_MS = 30_000;
 /** Time for a start on a slow machine. */
 const START_TIMEOUT_MS = 30_000;
+
+/** The wall times at which the faults of a disk have ended their writes. */
+const fillTimesMs = new WeakMap<SmallDisk, readonly number[]>();
 
 export const DISK_FAULTS: readonly FaultRow[] = [
   {
@@ -63,7 +66,7 @@ function fullDisk({ cluster, disk }: FaultContext): FaultPlan {
       await node.untilReady(START_TIMEOUT_MS);
       await untilDisk(node, 'a full disk', (info) => !/disk_status:ok/.test(info));
       await writeThrough(node);
-      disk.faultTimesMs.push(Date.now());
+      fillTimesMs.set(disk, [...(fillTimesMs.get(disk) ?? []), Date.now()]);
       if (!node.isRunning) throw new Error(`${node.name} ended on a full disk\n${node.process.logTail()}`);
       disk.free();
       await makeRoomForOldVersions(node, disk);
@@ -114,8 +117,9 @@ async function makeRoomForOldVersions(node: KahunaNode, disk: SmallDisk): Promis
   const floor = await waitFor({ what: 'the oldest retained timestamp', timeoutMs: FILL_TIMEOUT_MS, everyMs: 50 }, () =>
     client.must('KAHUNA.HOLD', 'FLOOR'),
   ).finally(() => client.close());
-  const retained = disk.faultTimesMs.filter((ms) => ms > msOfTimestamp(Number(textOf(floor))));
-  disk.allowExtra(SPACE_PER_SNAPSHOT_BYTE * retained.length * FILL_COUNT * FILL_BYTES);
+  const retained = (fillTimesMs.get(disk) ?? []).filter((ms) => ms > msOfTimestamp(Number(textOf(floor))));
+  // The staged snapshot stays on the disk until it is installed.
+  disk.allowExtra((1 + INSTALLED_PER_STAGED) * retained.length * FILL_COUNT * FILL_BYTES);
 }
 
 /**
