@@ -34,11 +34,6 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
   };
   const sizes = { keepBytes: 2 * bytes, configuredBytes: 2 * appliedIndex * bytes };
   const window = { isLong: true, ...sizes, requestWindowMs: 1, keptInBacklog: new Map() };
-  const records = [{ key: Buffer.alloc(0), sealed: Buffer.alloc(appliedIndex * bytes) }];
-  const data = {
-    sizeOf: () => appliedIndex * bytes,
-    iterate: () => ({ next: () => records.splice(0), close: ignore }),
-  };
   const host = {
     platform: { clock: time, timers: time },
     log: { info: ignore },
@@ -52,7 +47,7 @@ function keepEntry({ time = new VirtualTime(), sharedWindow = new BacklogWindow(
       isBusy: () => time.monotonicMs() < sending.sentMs + 50,
     },
     stage: { addFile: files.set.bind(files), readFile: files.get.bind(files), ...stage },
-    replica: { node: 1, group: 1, appliedIndex, core, window, data, range: {} },
+    replica: { node: 1, group: 1, appliedIndex, core, window, data: { sizeOf: () => appliedIndex * bytes } },
     isRemoved: () => false,
     flow: { admitsBacklog: () => true },
     disks: { hasSpace: () => true },

@@ -12,8 +12,8 @@
  *
  * Bound: LOG_MEMORIES times `log-memory-size`, plus twice the snapshot. So one snapshot of any size is enough while
  * clients write less than it sends, and its installation is no slower. Beyond the bound the follower gets another
- * snapshot. For an absent follower the bound is the first of these, or twice the partition if that is less: a snapshot
- * is then cheaper. All replicas keep such a backlog, so that it outlasts a change of leader.
+ * snapshot. For an absent follower the bound is the first of these, or twice the uncompressed partition if that is
+ * less: a snapshot is then cheaper. All replicas keep such a backlog, so that it outlasts a change of leader.
  *
  * Rejected: slowing the writers. They would have to fit into the log's memory for the whole copy, which takes minutes.
  *
@@ -40,7 +40,7 @@ import { TokenBucket } from '../token-bucket.ts';
 import type { BacklogWindow } from './backlog-window.ts';
 import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
-import { snapshotBytesOf } from './snapshot-size.ts';
+import { compressionRatioOf } from './compression-ratio.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /**
@@ -110,8 +110,8 @@ export class Backlog {
   #keptIndex: LogIndex;
   /** The files up to here are sent, or about to be sent. */
   #sentIndex: LogIndex = 0;
-  /** The latest estimate of the partition's uncompressed size. It is renewed when the backlog outgrows it. */
-  #partitionBytes = 0;
+  /** Of the partition's tables. It is sampled only before the backlog would be dropped. */
+  #compressionRatio = 1;
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
@@ -189,10 +189,12 @@ export class Backlog {
     const settings = this.#followsSnapshot ? 'snapshot-rate or log-memory-size' : 'log-memory-size';
     if (bytes > bytesMax) throw new Error(`clients have written more than ${bytesMax} bytes; raise ${settings}`);
     if (disks !== undefined && disks.space.level !== 'ok') throw new Error('the disk is below its reserve');
-    // The estimate may lack the latest writes.
-    const isSnapshotSmaller = (): boolean => bytes > 2 * (this.#partitionBytes + window.keepBytes);
-    if (this.#followsSnapshot || !isSnapshotSmaller()) return;
-    this.#partitionBytes = await snapshotBytesOf(data, range);
+    if (this.#followsSnapshot) return;
+    const tableBytes = await data.sizeOf(range);
+    // The size of the tables lacks the latest writes.
+    const isSnapshotSmaller = (): boolean => bytes > 2 * (this.#compressionRatio * tableBytes + window.keepBytes);
+    if (!isSnapshotSmaller() || !this.#isWanted()) return;
+    this.#compressionRatio = await compressionRatioOf(data, range);
     if (isSnapshotSmaller()) throw new Error('a snapshot is smaller');
   }
 

@@ -1,4 +1,4 @@
-/** Estimates the size of a snapshot. Tables are compressed and a snapshot is not, so a sample gives the ratio. */
+/** Estimates by what factor a snapshot, which is not compressed, is larger than the tables that hold its records. */
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import { bytesOf } from './snapshot-format.ts';
 
@@ -8,7 +8,8 @@ const RECORDS_PER_READ = 256;
 /** Snappy compresses no better than this. A sample may seem to, because tables lack the latest writes. */
 const RATIO_MAX = 21;
 
-export async function snapshotBytesOf(
+/** Samples the first records of the range. The result is at least 1. */
+export async function compressionRatioOf(
   data: Pick<DataStore, 'iterate' | 'sizeOf'>,
   range: RecordRange,
 ): Promise<number> {
@@ -19,13 +20,13 @@ export async function snapshotBytesOf(
     while (bytes < SAMPLE_BYTES) {
       const records = await iterator.next(RECORDS_PER_READ, SAMPLE_BYTES - bytes);
       const last = records.at(-1);
-      if (last === undefined) return bytes;
+      if (last === undefined) break;
       bytes += bytesOf(records);
-      end = last.key;
+      end = Buffer.concat([last.key, Buffer.of(0)]);
     }
   } finally {
     await iterator.close();
   }
-  const ratio = Math.min(RATIO_MAX, bytes / (await data.sizeOf({ start: range.start, end })));
-  return Math.max(bytes, ratio * (await data.sizeOf(range)));
+  const tableBytes = await data.sizeOf({ start: range.start, end });
+  return bytes <= tableBytes ? 1 : Math.min(RATIO_MAX, bytes / tableBytes);
 }
