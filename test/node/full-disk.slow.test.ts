@@ -293,6 +293,24 @@ describe('a disk that fills up', () => {
     assert.notEqual(levelsOf(scene), 'ok ok ok');
   });
 
+  it('ends the snapshot that a node is sending, but not one that it begins when it is full', async () => {
+    const values = { 'log-memory-size': MB, 'snapshot-rate': MB / 4 };
+    scene = await start([8 * DISK_BYTES, 8 * DISK_BYTES, 8 * DISK_BYTES], values);
+    const { cluster, nodes } = scene;
+    const client = await cluster.client('n1');
+    for (let i = 0; i < (4 * MB) / VALUE.length; i++) await client.call('SET', `key:${i}`, VALUE);
+    await cluster.finished(nodes[2].close(0));
+    await cluster.time.pass(70_000);
+    cluster.wipe('n3');
+    scene = { ...scene, nodes: [...nodes.slice(0, 2), await cluster.start('n3')] };
+    await cluster.time.pass(5_000);
+    const failedCount = () => cluster.events.filter((event) => event.endsWith('could not deliver a snapshot')).length;
+    assert.deepEqual([failedCount(), haveCaughtUp(scene)], [0, false]);
+    for (const name of ['n1', 'n2']) fillDisk(cluster.machine(name), MB * 10);
+    await cluster.time.until(() => haveCaughtUp(scene));
+    assert.deepEqual([failedCount(), levelsOf(scene)], [1, 'critical critical ok']);
+  });
+
   it('refuses a snapshot that does not fit, and takes it when there is space', async () => {
     scene = await start([8 * DISK_BYTES, 8 * DISK_BYTES, DISK_BYTES], { 'log-memory-size': MB });
     const { cluster, nodes } = scene;

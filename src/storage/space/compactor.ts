@@ -62,7 +62,8 @@ const SAMPLE_RECORDS = 256;
 const SIZE_ERROR_BYTES = 8 * KB;
 /**
  * LevelDB keeps the input of a compaction while an iterator uses it, and looks at it again only after the next
- * compaction. So this many later rounds compact an empty range.
+ * compaction. So this many later rounds compact an empty range. A disk below its reserve gets few writes that would
+ * cause a compaction, so there the same is done periodically, for what other readers have kept.
  */
 const FOLLOW_UP_ROUNDS = 2;
 const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
@@ -88,6 +89,7 @@ export class Compactor {
   /** Since the start of the last round. */
   #writtenBytes = 0;
   #followUps = 0;
+  #lastFollowUpMs = Number.NEGATIVE_INFINITY;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
   #round: Promise<void> = Promise.resolve();
@@ -178,10 +180,7 @@ export class Compactor {
     this.#writtenBytes = 0;
     await this.#correctStoreSize();
     if (!this.#isSampled) await this.#sample();
-    if (this.#followUps > 0 && (await this.#mayCompact())) {
-      this.#followUps--;
-      await this.#options.store.compactRange(NO_KEYS);
-    }
+    await this.#followUp();
     for (const { first, last } of await this.#dueRuns(isBusy)) {
       const noted = this.#deletedBytes.slice(first, last + 1);
       const { start } = REGIONS[first] ?? NO_KEYS;
@@ -190,6 +189,14 @@ export class Compactor {
       // What was deleted meanwhile still counts.
       for (const [i, bytes] of noted.entries()) this.#note(first + i, -bytes);
     }
+  }
+
+  async #followUp(): Promise<void> {
+    const isOverdue = this.#pace() === PACES.low && this.#lastRoundMs - this.#lastFollowUpMs >= PACES.ample.roundMs;
+    if ((this.#followUps === 0 && !isOverdue) || !(await this.#mayCompact())) return;
+    this.#followUps = Math.max(0, this.#followUps - 1);
+    this.#lastFollowUpMs = this.#lastRoundMs;
+    await this.#options.store.compactRange(NO_KEYS);
   }
 
   async #correctStoreSize(): Promise<void> {

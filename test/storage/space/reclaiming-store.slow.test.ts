@@ -29,6 +29,7 @@ describe('a reclaiming store', () => {
   /** Sizes of the ranges that were compacted. */
   let compacted: number[];
   let readCount: number;
+  let space;
 
   /** Each range appears to hold `deadBytes` of deleted records, so that a test need not write that much. */
   async function open(deadBytes = 0): Promise<void> {
@@ -56,14 +57,14 @@ describe('a reclaiming store', () => {
       if (Buffer.compare(range.start, allRecords().end) < 0) compacted.push(await inner.approximateSize(range));
       await compactRange(range);
     };
-    const space = {
+    space = {
       level: 'ok',
       isTight: false,
       storeBytes: 0,
       beforeWrite: () => undefined,
       beforeCompaction: () => undefined,
       mayCompact: () => true,
-    } as const;
+    };
     store = new ReclaimingStore({ store: inner, space, platform: { clock: time, timers: time }, log, isShort });
   }
 
@@ -135,6 +136,20 @@ describe('a reclaiming store', () => {
     for (let i = 0; i < COUNT; i++) await write(1, () => spread(i), 'delete');
     assert.ok(readCount < COUNT / 100, `${readCount} reads`);
     await until(() => fileBytes() < 2 * MB);
+  });
+
+  it('frees the tables that a reader has kept, although a full disk gets no more writes', async () => {
+    await write(COUNT, spread, 'put');
+    await store.compactRange(allRecords());
+    await passRounds(3);
+    const iterator = store.iterator(allRecords());
+    await iterator.nextv(1);
+    await write(COUNT, spread, 'put');
+    await store.compactRange(allRecords());
+    await iterator.close();
+    assert.ok(fileBytes() > 2 * COUNT * VALUE_BYTES);
+    space.level = 'critical';
+    await until(() => fileBytes() < 1.1 * COUNT * VALUE_BYTES);
   });
 
   it('waits while deletions go on', async () => {
