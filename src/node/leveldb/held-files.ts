@@ -6,7 +6,8 @@
  * descriptor is closed. So this class holds each file open, and closes it once its name is gone.
  *
  * Until then the file keeps its space, and LevelDB may run several compactions meanwhile. The disk's reserve has room
- * for only one, so the held files must fit into the space that is free beyond it.
+ * for only one, so no more tables are held than fit into the spare space (storage/space/disk-space.ts). Write-ahead
+ * files and tables of level 0 are larger, but few: the spare space leaves a second reserve free, which covers them.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';

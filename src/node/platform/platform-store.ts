@@ -71,7 +71,7 @@ export interface PlatformStoreOptions {
   readonly cacheBytes?: number;
   /** Size at which a write-ahead file and its memtable are replaced; memory use is up to twice that. */
   readonly writeBufferBytes?: number;
-  /** Returns the disk space that removed files may keep for a moment. Default: none. */
+  /** Returns the disk space that removed files may keep for a moment. Default: 0. */
   readonly spareBytes?: () => number;
   /** The program of the reader threads. Without it, all point reads block. */
   readonly readerScript?: URL | undefined;

@@ -132,7 +132,7 @@ export class Observer {
     this.seenConf = core.confState;
   }
 
-  /** Every confirmed round grants a lease here. A driver takes only those of its own reads, which begin no later. */
+  /** Every confirmed round grants a lease here, so these leases last at least as long as those of a driver. */
   private observeLease(core: RaftCore): void {
     if (!this.world.profile.isLeased || core.role !== 'leader') return;
     const { reads, tracker } = core.state;

@@ -24,7 +24,7 @@ const RESTORE_TIMEOUT_MS = 30_000;
 /** Time for a start on a slow machine. */
 const START_TIMEOUT_MS = 30_000;
 
-/** The wall times at which the faults of a disk have ended their writes. */
+/** The wall time at which each full-disk fault finished writing. */
 const fillTimesMs = new WeakMap<SmallDisk, readonly number[]>();
 
 export const DISK_FAULTS: readonly FaultRow[] = [
