@@ -38,9 +38,9 @@ import { RAFT } from '../members/raft-messages.ts';
 import { entryStream } from '../message-streams.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import type { BacklogWindow } from './backlog-window.ts';
+import { compressionRatioOf } from './compression-ratio.ts';
 import { followerOf, isNeededForMajority, isPresent, type Peers } from './peers.ts';
 import { encodedMessage } from './snapshot-format.ts';
-import { compressionRatioOf } from './compression-ratio.ts';
 import type { SnapshotStage } from './snapshot-stage.ts';
 
 /**
@@ -110,7 +110,7 @@ export class Backlog {
   #keptIndex: LogIndex;
   /** The files up to here are sent, or about to be sent. */
   #sentIndex: LogIndex = 0;
-  /** Of the partition's tables. It is sampled only before the backlog would be dropped. */
+  /** The partition's tables are sampled only before the backlog would be dropped. */
   #compressionRatio = 1;
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
@@ -193,8 +193,8 @@ export class Backlog {
     const tableBytes = await data.sizeOf(range);
     // The size of the tables lacks the latest writes.
     const isSnapshotSmaller = (): boolean => bytes > 2 * (this.#compressionRatio * tableBytes + window.keepBytes);
-    if (!isSnapshotSmaller() || !this.#isWanted()) return;
-    this.#compressionRatio = await compressionRatioOf(data, range);
+    // The store may be closed once the backlog is over.
+    if (isSnapshotSmaller() && !this.#isOver) this.#compressionRatio = await compressionRatioOf(data, range);
     if (isSnapshotSmaller()) throw new Error('a snapshot is smaller');
   }
 

@@ -1,4 +1,5 @@
 /** Estimates by what factor a snapshot, which is not compressed, is larger than the tables that hold its records. */
+import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import { bytesOf } from './snapshot-format.ts';
 
@@ -13,19 +14,12 @@ export async function compressionRatioOf(
   data: Pick<DataStore, 'iterate' | 'sizeOf'>,
   range: RecordRange,
 ): Promise<number> {
-  const iterator = data.iterate(range);
   let bytes = 0;
   let end = range.start;
-  try {
-    while (bytes < SAMPLE_BYTES) {
-      const records = await iterator.next(RECORDS_PER_READ, SAMPLE_BYTES - bytes);
-      const last = records.at(-1);
-      if (last === undefined) break;
-      bytes += bytesOf(records);
-      end = Buffer.concat([last.key, Buffer.of(0)]);
-    }
-  } finally {
-    await iterator.close();
+  for await (const records of chunksOf(data.iterate(range), RECORDS_PER_READ, SAMPLE_BYTES)) {
+    bytes += bytesOf(records);
+    end = Buffer.concat([records.at(-1)?.key ?? end, Buffer.of(0)]);
+    if (bytes >= SAMPLE_BYTES) break;
   }
   const tableBytes = await data.sizeOf({ start: range.start, end });
   return bytes <= tableBytes ? 1 : Math.min(RATIO_MAX, bytes / tableBytes);

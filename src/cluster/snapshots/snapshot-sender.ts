@@ -307,16 +307,16 @@ export class SnapshotSender {
     const read = (): Promise<readonly RawRecord[]> => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
     let hadSpace = false;
     for (let recordCount = 0, chunkCount = 0; ; chunkCount++) {
-      // While the iterator keeps replaced tables, each compaction adds its output and frees nothing. A node that is
-      // full from the start accepts few writes, and must be able to move its replicas away.
-      if (replica.disks?.space.level !== 'critical') hadSpace = true;
-      else if (hadSpace) throw new Error('the disk of this node has filled up meanwhile');
       // Clients gain nothing from a pause while their partition waits for this snapshot. Other work yields to it.
       const isUrgent = isNeededForMajority(replica, to, this.#options.peers);
       if (isUrgent) this.#options.pace.noteBusy();
       const records = await (isUrgent ? read() : this.#options.pace.run(read));
       const [first] = records;
       if (first === undefined || stream.isAnswered) return { recordCount, chunkCount };
+      // The iterator keeps the tables that compactions replace, which could use up the reserve. A node that is full
+      // from the start accepts few writes, and must be able to move its replicas away.
+      if (replica.disks?.space.level !== 'critical') hadSpace = true;
+      else if (hadSpace) throw new Error('the disk of this node has filled up meanwhile');
       runAs('snapshot', () => {
         for (const record of records) checkRawRecord(record, recordKeyLength(record.key));
       });

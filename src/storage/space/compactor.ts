@@ -16,7 +16,13 @@ import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { INDEX_RANGE, isBlockKey } from '../data/indexes/format.ts';
-import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
+import {
+  isEndOfRange,
+  readEntries,
+  type KeyValueStore,
+  type StoreIterator,
+  type StoreRange,
+} from '../data/key-value-store.ts';
 import { allRecords, intersection, isWithin, METADATA_SLOT, slotRange } from '../data/keys.ts';
 import { CHANGE_PIECE_RANGE } from '../data/metadata.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -62,10 +68,11 @@ const SAMPLE_RECORDS = 256;
 const SIZE_ERROR_BYTES = 8 * KB;
 /**
  * LevelDB keeps the input of a compaction while an iterator uses it, and looks at it again only after the next
- * compaction. So this many later rounds compact an empty range. A disk below its reserve gets few writes that would
- * cause a compaction, so there the same is done periodically, for what other readers have kept.
+ * compaction. So this many later rounds compact an empty range.
  */
 const FOLLOW_UP_ROUNDS = 2;
+/** Fewer writes than fill one table cause no compaction whose input a reader could keep. */
+const KEEPING_WRITE_BYTES = 2 * MB;
 const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
 export const WHOLE_STORE: StoreRange = { start: Buffer.of(0), end: NO_KEYS.start };
 
@@ -86,10 +93,9 @@ export class Compactor {
   #isSampled = false;
   /** True if a record was deleted since the last check. */
   #isDeleting = false;
-  /** Since the start of the last round. */
   #writtenBytes = 0;
+  #writtenBeforeRoundBytes = 0;
   #followUps = 0;
-  #lastFollowUpMs = Number.NEGATIVE_INFINITY;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
   #round: Promise<void> = Promise.resolve();
@@ -104,6 +110,22 @@ export class Compactor {
 
   written(bytes: number): void {
     this.#writtenBytes += bytes;
+  }
+
+  /**
+   * Frees the tables that the iterator has kept, once it is closed. On a tight disk the next compaction may never come,
+   * because those tables can stop the writes.
+   */
+  watch(iterator: StoreIterator): StoreIterator {
+    const beforeBytes = this.#writtenBytes;
+    return {
+      nextv: (countMax) => iterator.nextv(countMax),
+      close: () => {
+        const mayHaveKept = this.#writtenBytes - beforeBytes >= KEEPING_WRITE_BYTES;
+        if (mayHaveKept && this.#options.space.isTight) this.#followUps = FOLLOW_UP_ROUNDS;
+        return iterator.close();
+      },
+    };
   }
 
   /** `region` comes from `regionOf`. */
@@ -176,11 +198,14 @@ export class Compactor {
     const elapsedMs = clock.monotonicMs() - this.#lastRoundMs;
     if (this.#isClosed || elapsedMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();
-    const isBusy = isDeleting || this.#writtenBytes >= BUSY_BYTES_PER_MS * elapsedMs;
-    this.#writtenBytes = 0;
+    const isBusy = isDeleting || this.#writtenBytes - this.#writtenBeforeRoundBytes >= BUSY_BYTES_PER_MS * elapsedMs;
+    this.#writtenBeforeRoundBytes = this.#writtenBytes;
     await this.#correctStoreSize();
     if (!this.#isSampled) await this.#sample();
-    await this.#followUp();
+    if (this.#followUps > 0 && (await this.#mayCompact())) {
+      this.#followUps--;
+      await this.#options.store.compactRange(NO_KEYS);
+    }
     for (const { first, last } of await this.#dueRuns(isBusy)) {
       const noted = this.#deletedBytes.slice(first, last + 1);
       const { start } = REGIONS[first] ?? NO_KEYS;
@@ -189,14 +214,6 @@ export class Compactor {
       // What was deleted meanwhile still counts.
       for (const [i, bytes] of noted.entries()) this.#note(first + i, -bytes);
     }
-  }
-
-  async #followUp(): Promise<void> {
-    const isOverdue = this.#pace() === PACES.low && this.#lastRoundMs - this.#lastFollowUpMs >= PACES.ample.roundMs;
-    if ((this.#followUps === 0 && !isOverdue) || !(await this.#mayCompact())) return;
-    this.#followUps = Math.max(0, this.#followUps - 1);
-    this.#lastFollowUpMs = this.#lastRoundMs;
-    await this.#options.store.compactRange(NO_KEYS);
   }
 
   async #correctStoreSize(): Promise<void> {

@@ -77,7 +77,7 @@ export class ReclaimingStore implements KeyValueStore {
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
-    return this.#store.iterator(options);
+    return this.#compactor.watch(this.#store.iterator(options));
   }
 
   clear(range: StoreRange): Promise<void> {

@@ -146,10 +146,22 @@ describe('a reclaiming store', () => {
     await iterator.nextv(1);
     await write(COUNT, spread, 'put');
     await store.compactRange(allRecords());
+    Object.assign(space, { level: 'critical', isTight: true });
     await iterator.close();
     assert.ok(fileBytes() > 2 * COUNT * VALUE_BYTES);
-    space.level = 'critical';
     await until(() => fileBytes() < 1.1 * COUNT * VALUE_BYTES);
+  });
+
+  it('asks for no space, which could cost the ballast, while a full disk is only read', async () => {
+    await write(COUNT, spread, 'put');
+    await passRounds(3);
+    let askedCount = 0;
+    Object.assign(space, { level: 'critical', isTight: true, mayCompact: () => ++askedCount > 0 });
+    const iterator = store.iterator(allRecords());
+    await passRounds(1);
+    await iterator.close();
+    await passRounds(2);
+    assert.equal(askedCount, 0);
   });
 
   it('waits while deletions go on', async () => {
