@@ -99,6 +99,8 @@ const FAULT_MS = 3_000;
 const END_TIMEOUT_MS = 60_000;
 const THINK_MS = 60;
 const WHOLE_PAUSE_MS = 6_000;
+/** How often a scenario may repeat its faults after its time, while too few leaders have changed. */
+const EXTRA_ROUNDS_MAX = 3;
 /** Acknowledged operations a second that a run needs at least, faults included. */
 const OK_PER_SECOND_MIN = 40;
 /** Enough space for several faults in a row: after each start, a node keeps entries whose requests may be repeated. */
@@ -323,14 +325,15 @@ async function strikeFor(
   await pause(STEADY_MS);
   let left: string[] = [];
   let requiredCount = scenario.hasAllFaults === true ? scenario.faults.length : 1;
-  // The first fault may take all the time, and hit only followers.
-  const lacksEvidence = (): boolean => left.length > 0 && dataLeaders(timeline).length <= scenario.leaderChangesMin;
+  let extraCount = EXTRA_ROUNDS_MAX * scenario.faults.length;
+  // The faults may have hit only followers, or have ended before a follower began an election.
+  const lacksEvidence = (): boolean => dataLeaders(timeline).length <= scenario.leaderChangesMin;
   do {
     if (left.length === 0) left = shuffled(scenario.faults, random);
     const name = left.pop();
     if (name !== undefined) await nemesis.strike(name);
     await pause(STEADY_MS);
-  } while (--requiredCount > 0 || timeline.nowMs() + FAULT_MS < endMs || lacksEvidence());
+  } while (--requiredCount > 0 || timeline.nowMs() + FAULT_MS < endMs || (lacksEvidence() && extraCount-- > 0));
 }
 
 interface Judged {
