@@ -71,7 +71,7 @@ const SIZE_ERROR_BYTES = 8 * KB;
  * compaction. So this many later rounds compact an empty range.
  */
 const FOLLOW_UP_ROUNDS = 2;
-/** Fewer writes than fill one table cause no compaction whose input a reader could keep. */
+/** The size of one table. Fewer writes seldom cause a compaction whose input a reader could keep. */
 const KEEPING_WRITE_BYTES = 2 * MB;
 const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
 export const WHOLE_STORE: StoreRange = { start: Buffer.of(0), end: NO_KEYS.start };
