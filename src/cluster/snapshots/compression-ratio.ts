@@ -1,4 +1,5 @@
 /** Estimates by what factor a snapshot, which is not compressed, is larger than the tables that hold its records. */
+import { keyAbove } from '../../storage/data/keys.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { DataStore, RecordRange } from '../../storage/data/types.ts';
 import { bytesOf } from './snapshot-format.ts';
@@ -18,7 +19,7 @@ export async function compressionRatioOf(
   let end = range.start;
   for await (const records of chunksOf(data.iterate(range), RECORDS_PER_READ, SAMPLE_BYTES)) {
     bytes += bytesOf(records);
-    end = Buffer.concat([records.at(-1)?.key ?? end, Buffer.of(0)]);
+    end = keyAbove(records.at(-1)?.key ?? end);
     if (bytes >= SAMPLE_BYTES) break;
   }
   const tableBytes = await data.sizeOf({ start: range.start, end });

@@ -21,6 +21,7 @@ import type { Logger } from '../../base/log.ts';
 import { type KeyValueStore, writeBatch } from '../../storage/data/key-value-store.ts';
 import { splitKeysOf, tablesOf } from '../../storage/data/manifest.ts';
 import type { Database } from './database.ts';
+import { keyAbove } from '../../storage/data/keys.ts';
 
 const MARKER_PREFIX = 'REPAIRED-';
 const LEVEL_COUNT = 7;
@@ -72,7 +73,7 @@ async function rewrite(store: KeyValueStore, keys: readonly Uint8Array[]): Promi
   // All views are taken at once, before LevelDB's own compactions can drop a deletion.
   const reads = keys.map((key) => ({
     key,
-    iterator: store.iterator({ start: key, end: Buffer.concat([key, Buffer.of(0)]) }),
+    iterator: store.iterator({ start: key, end: keyAbove(key) }),
   }));
   const batch = store.batch();
   for (const { key, iterator } of reads) {

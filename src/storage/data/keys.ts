@@ -399,3 +399,8 @@ function damagedKey(stored: Uint8Array, why: string): StoredDamage {
   const shown = Buffer.from(stored.subarray(0, 64)).toString('hex');
   return new StoredDamage(stored, `the stored key ${shown} is damaged: ${why}`);
 }
+
+/** The smallest key above `key`. */
+export function keyAbove(key: Uint8Array): Buffer {
+  return Buffer.concat([key, Buffer.of(0)]);
+}

@@ -9,7 +9,7 @@ import { equalBytes } from '../../base/bytes.ts';
 import type { KahunaError } from '../../base/errors.ts';
 import { StoredDamage } from './damage.ts';
 import type { KeyValueStore } from './key-value-store.ts';
-import { recordKeyLength } from './keys.ts';
+import { recordKeyLength, keyAbove } from './keys.ts';
 import { SEAL_BYTES, sealedTimestamp } from './records.ts';
 import { CHUNK_BYTES_MAX, CHUNK_COUNT_MAX } from './scrub.ts';
 import { chunksOf } from './snapshot.ts';
@@ -56,7 +56,7 @@ export async function findMisread(
 
 /** Reads a key in both ways, in the same state of the store. */
 async function compareReads(store: KeyValueStore, key: Uint8Array): Promise<KahunaError<'DATA_DAMAGED'> | null> {
-  const range = { start: key, end: Buffer.concat([key, Buffer.of(0)]) };
+  const range = { start: key, end: keyAbove(key) };
   const snapshot = store.snapshot(range);
   const iterator = snapshot.iterator(range);
   const reads = Promise.all([snapshot.get(key), iterator.nextv(2)]);

@@ -34,7 +34,7 @@ import type { Timestamp } from '../../../base/ids.ts';
 import { allWhenSettled } from '../../../base/when-settled.ts';
 import type { BatchWriter } from '../batch-writer.ts';
 import type { History, SupersededVersions } from '../history.ts';
-import { afterRecord, encodeVersionKey } from '../keys.ts';
+import { afterRecord, encodeVersionKey, keyAbove } from '../keys.ts';
 import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch } from '../key-value-store.ts';
 import { RangeSweeps } from './range-sweeps.ts';
 import { openVersion } from '../records.ts';
@@ -276,7 +276,7 @@ export class Garbage implements SupersededVersions {
 
   /** The versions older than `timestamp`, as many as fit in one step. */
   async #readOlder(key: Uint8Array, timestamp: Timestamp): Promise<OlderVersions> {
-    const start = Buffer.concat([encodeVersionKey(key, timestamp), Buffer.of(0)]);
+    const start = keyAbove(encodeVersionKey(key, timestamp));
     const entries = await readEntries(this.#store, { start, end: afterRecord(key), keysOnly: true }, UNDER_COUNT_MAX);
     return { keys: entries.map(([stored]) => stored), isAll: isEndOfRange(entries, UNDER_COUNT_MAX) };
   }

@@ -38,6 +38,7 @@ import {
   slotEnd,
   slotOfRecord,
   versionOf,
+  keyAbove,
 } from '../keys.ts';
 import { isDataDamage, StoredDamage } from '../damage.ts';
 import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch, type StoreEntry } from '../key-value-store.ts';
@@ -157,7 +158,7 @@ export class Sweep {
       const last = entries.at(-1);
       const isAll = last === undefined || isEndOfRange(entries, wanted);
       if (isAll) return { entries, rest: isLast ? null : limit };
-      return { entries, rest: Buffer.concat([last[0], Buffer.of(0)]) };
+      return { entries, rest: keyAbove(last[0]) };
     } catch (error) {
       if (this.#isSlotwise || error instanceof StoredDamage || !isDataDamage(error)) throw error;
       this.#isSlotwise = true;

@@ -8,7 +8,7 @@
 import { compareBytes } from '../../../base/bytes.ts';
 import { runAs } from '../../../base/stalls.ts';
 import { isEndOfRange, readEntries } from '../key-value-store.ts';
-import { allRecords, recordKeyLength } from '../keys.ts';
+import { allRecords, recordKeyLength, keyAbove } from '../keys.ts';
 import { openRecord } from '../records.ts';
 import type { RecordChange } from '../types.ts';
 import type { Background } from './background.ts';
@@ -47,7 +47,7 @@ export async function buildStage(
       add(newest.map(([key, sealed]) => ({ key, sealed, timestamp: openRecord(key, sealed).timestamp, replaces: 0 })));
     });
     const last = found.at(-1)?.[0];
-    start = last === undefined || isEndOfRange(found, RECORDS_PER_STEP) ? end : Buffer.concat([last, Buffer.of(0)]);
+    start = last === undefined || isEndOfRange(found, RECORDS_PER_STEP) ? end : keyAbove(last);
   }
   await background.sync();
   if (background.isClosed()) return;
