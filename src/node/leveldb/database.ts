@@ -1,14 +1,10 @@
 /** LevelDB as the package `level` offers it, with the parts that its declarations leave out. */
 import { type ChainedBatch as ChainedBatchOf, Level } from 'level';
 import { assert } from '../../base/assert.ts';
+import { TABLE_BYTES } from '../../storage/space/sizes.ts';
 import { storeFilesMax } from '../descriptors.ts';
 
 const ENCODING = { keyEncoding: 'view', valueEncoding: 'view' } as const;
-/**
- * A compaction syncs each table at once, and the syncs of the Raft log queue behind it. With tables of 8 MiB, a lock
- * takes half as long again during a bulk load (bench: compat/bench/growth).
- */
-export const TABLE_BYTES = 2 * 1024 * 1024;
 /** A compaction makes a system call for each block. At the default of 4 KiB, these take half of its CPU time. */
 const BLOCK_BYTES = 16 * 1024;
 /** LevelDB maps this many tables into memory. Each further one that it keeps open takes a descriptor. */

@@ -12,7 +12,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rethrowIfBug } from '../../base/assert.ts';
-import { TABLE_BYTES } from './database.ts';
+import { TABLE_BYTES } from '../../storage/space/sizes.ts';
 
 export class HeldFiles {
   readonly #directory: string;

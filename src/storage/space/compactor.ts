@@ -16,16 +16,11 @@ import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { INDEX_RANGE, isBlockKey } from '../data/indexes/format.ts';
-import {
-  isEndOfRange,
-  readEntries,
-  type KeyValueStore,
-  type StoreIterator,
-  type StoreRange,
-} from '../data/key-value-store.ts';
+import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
 import { allRecords, intersection, isWithin, METADATA_SLOT, slotRange } from '../data/keys.ts';
 import { CHANGE_PIECE_RANGE } from '../data/metadata.ts';
 import type { DiskSpace } from './disk-space.ts';
+import { TABLE_BYTES } from './sizes.ts';
 
 const KB = 1024;
 const MB = 1024 * KB;
@@ -71,8 +66,6 @@ const SIZE_ERROR_BYTES = 8 * KB;
  * compaction. So this many later rounds compact an empty range.
  */
 const FOLLOW_UP_ROUNDS = 2;
-/** The size of one table. Fewer writes seldom cause a compaction whose input a reader could keep. */
-const KEEPING_WRITE_BYTES = 2 * MB;
 const NO_KEYS: StoreRange = { start: Buffer.of(0xff, 0xfe), end: Buffer.of(0xff, 0xff) };
 export const WHOLE_STORE: StoreRange = { start: Buffer.of(0), end: NO_KEYS.start };
 
@@ -113,18 +106,15 @@ export class Compactor {
   }
 
   /**
-   * Frees the tables that the iterator has kept, once it is closed. On a tight disk the next compaction may never come,
-   * because those tables can stop the writes.
+   * Returns a function to call when the reader is closed, which frees the tables that it has kept. On a tight disk the
+   * next compaction may never come, because those tables can stop the writes.
    */
-  watch(iterator: StoreIterator): StoreIterator {
+  watchReader(): () => void {
     const beforeBytes = this.#writtenBytes;
-    return {
-      nextv: (countMax) => iterator.nextv(countMax),
-      close: () => {
-        const mayHaveKept = this.#writtenBytes - beforeBytes >= KEEPING_WRITE_BYTES;
-        if (mayHaveKept && this.#options.space.isTight) this.#followUps = FOLLOW_UP_ROUNDS;
-        return iterator.close();
-      },
+    return () => {
+      // Fewer writes seldom cause a compaction.
+      const mayHaveKept = this.#writtenBytes - beforeBytes >= TABLE_BYTES;
+      if (mayHaveKept && this.#options.space.isTight) this.#followUps = FOLLOW_UP_ROUNDS;
     };
   }
 

@@ -73,11 +73,23 @@ export class ReclaimingStore implements KeyValueStore {
   }
 
   snapshot(range: StoreRange, concurrency?: number): StoreSnapshot {
-    return this.#store.snapshot(range, concurrency);
+    const snapshot = this.#store.snapshot(range, concurrency);
+    const closed = this.#compactor.watchReader();
+    return {
+      get seeks(): boolean {
+        return snapshot.seeks === true;
+      },
+      get: (key) => snapshot.get(key),
+      iterator: (options) => watched(snapshot.iterator(options), closed),
+      close: () => {
+        closed();
+        snapshot.close();
+      },
+    };
   }
 
   iterator(options: StoreIteratorOptions): StoreIterator {
-    return this.#compactor.watch(this.#store.iterator(options));
+    return watched(this.#store.iterator(options), this.#compactor.watchReader());
   }
 
   clear(range: StoreRange): Promise<void> {
@@ -192,4 +204,14 @@ function sizeOf(store: KeyValueStore, key: Uint8Array): number {
     if (isDataDamage(error)) return 0;
     throw error;
   }
+}
+
+function watched(iterator: StoreIterator, closed: () => void): StoreIterator {
+  return {
+    nextv: (countMax) => iterator.nextv(countMax),
+    close: () => {
+      closed();
+      return iterator.close();
+    },
+  };
 }

@@ -138,19 +138,32 @@ describe('a reclaiming store', () => {
     await until(() => fileBytes() < 2 * MB);
   });
 
-  it('frees the tables that a reader has kept, although a full disk gets no more writes', async () => {
-    await write(COUNT, spread, 'put');
-    await store.compactRange(allRecords());
-    await passRounds(3);
-    const iterator = store.iterator(allRecords());
-    await iterator.nextv(1);
-    await write(COUNT, spread, 'put');
-    await store.compactRange(allRecords());
-    Object.assign(space, { level: 'critical', isTight: true });
-    await iterator.close();
-    assert.ok(fileBytes() > 2 * COUNT * VALUE_BYTES);
-    await until(() => fileBytes() < 1.1 * COUNT * VALUE_BYTES);
-  });
+  for (const [reader, openReader] of [
+    ['an iterator', () => store.iterator(allRecords())],
+    ['a snapshot', () => store.snapshot(allRecords())],
+    [
+      'an iterator of a snapshot',
+      () => {
+        const snapshot = store.snapshot(allRecords());
+        const iterator = snapshot.iterator(allRecords());
+        snapshot.close();
+        return iterator;
+      },
+    ],
+  ]) {
+    it(`frees the tables that ${reader} has kept, although a full disk gets no more writes`, async () => {
+      await write(COUNT, spread, 'put');
+      await store.compactRange(allRecords());
+      await passRounds(3);
+      const opened = openReader();
+      await write(COUNT, spread, 'put');
+      await store.compactRange(allRecords());
+      Object.assign(space, { level: 'critical', isTight: true });
+      await opened.close();
+      assert.ok(fileBytes() > 2 * COUNT * VALUE_BYTES);
+      await until(() => fileBytes() < 1.1 * COUNT * VALUE_BYTES);
+    });
+  }
 
   it('asks for no space, which could cost the ballast, while a full disk is only read', async () => {
     await write(COUNT, spread, 'put');
