@@ -116,6 +116,11 @@ export class RaftView {
     return this.state.isAmnesiac;
   }
 
+  /** True from the step that accepts a snapshot until `snapshotInstalled`. */
+  get isInstalling(): boolean {
+    return this.state.incoming !== null;
+  }
+
   /** This node has never seen a term or an entry. */
   get isBlank(): boolean {
     return this.state.isBlank;

@@ -131,6 +131,8 @@ class Bench {
   }
 
   isFrozen = false;
+  /** Whether the core accepts a snapshot. The test begins the installation, as a Ready would. */
+  isAccepting = true;
   peerLag: string | undefined;
   readonly replicas = new Map<number, Replica>();
 
@@ -140,7 +142,9 @@ class Bench {
     isQuarantined: true,
     step: (message: Message): void => {
       this.#offer(message);
+      this.replica.core.isInstalling = this.isAccepting;
     },
+    core: { isInstalling: false },
     applier: { suspend: () => Promise.resolve() },
     replacement: {
       canRebuildFrom: () => 'later',
@@ -182,7 +186,7 @@ class Bench {
   #offer(message: Message): void {
     this.offered.push(message);
     const directory = `/d/snapshots/${GROUP}`;
-    const parts = this.memory.names(directory).filter((name) => name.startsWith('part-'));
+    const parts = this.files().filter((name) => name.startsWith('part-'));
     this.atOffer.push(
       parts.flatMap((name) =>
         decode(SNAPSHOT_RECORDS.schema, this.memory.content(`${directory}/${name}`).subarray(CHECKSUM_BYTES)).map(
@@ -212,6 +216,10 @@ class Bench {
       await this.time.pass(1);
       await this.disk.drain();
     }
+  }
+
+  files(): readonly string[] {
+    return this.memory.names(`/d/snapshots/${GROUP}`);
   }
 
   stage(): SnapshotStage {
@@ -564,8 +572,9 @@ describe('receiving a snapshot', () => {
     assert.equal(sender.result, false);
   });
 
-  it('stages it completely, offers it to the core, and takes the next one after the decision', async () => {
+  it('stages it completely, deletes it if the core refuses it, and takes the next one', async () => {
     const bench = await new Bench().start();
+    bench.isAccepting = false;
     for (const round of [1, 2]) {
       const sender = await bench.connect();
       sender.header();
@@ -574,16 +583,27 @@ describe('receiving a snapshot', () => {
       sender.end(2);
       await bench.settle();
       assert.equal(bench.offered.length, round);
-      assert.deepEqual(await bench.staged(), [`a${round}`, `b${round}`]);
-      assert.equal(sender.result, null);
-      await bench.time.pass(2_000);
-      assert.equal(sender.result, false, 'the double never takes one');
+      assert.deepEqual(bench.atOffer.at(-1), [`a${round}`, `b${round}`]);
+      assert.deepEqual([sender.result, bench.files()], [false, []]);
       await sender.close();
     }
     assert.deepEqual(bench.warnings, []);
   });
 
-  it('takes the next one whenever the connection of the one before broke', async () => {
+  it('leaves its files to the next start if the node closes', async () => {
+    const bench = await new Bench().start();
+    const sender = await bench.connect();
+    sender.header();
+    sender.records(record('a'));
+    sender.end(1);
+    await bench.settle();
+    await bench.installer.close();
+    await bench.time.pass(1_000);
+    await bench.settle();
+    assert.deepEqual(await bench.staged(), ['a']);
+  });
+
+  it('deletes its files and takes the next one, whenever its connection breaks', async () => {
     for (let steps = 0; steps < 14; steps++) {
       const bench = await new Bench().start();
       const first = await bench.connect();
@@ -596,6 +616,7 @@ describe('receiving a snapshot', () => {
       }
       await first.close();
       await bench.settle();
+      assert.deepEqual(bench.files(), [], `broken after ${steps} steps of the disk`);
       const second = await bench.connect();
       second.header();
       second.records(record('new'));
@@ -635,7 +656,7 @@ describe('receiving a snapshot', () => {
     }
   });
 
-  it('leaves a whole one alone until the core has decided, although its connection is gone', async () => {
+  it('keeps one that the core has accepted, however late the installation begins, until its replica is removed', async () => {
     const bench = await new Bench().start();
     const first = await bench.connect();
     first.header();
@@ -643,12 +664,15 @@ describe('receiving a snapshot', () => {
     first.end(1);
     await bench.settle();
     await first.close();
+    await bench.time.pass(60_000);
     const second = await bench.connect();
     second.header();
     await bench.settle();
     assert.equal(second.result, false);
     assert.deepEqual(await bench.staged(), ['old']);
-    await bench.time.pass(2_000);
+    bench.replicas.set(GROUP, { ...bench.replica });
+    await bench.time.pass(1_000);
+    await bench.settle();
     const third = await bench.connect();
     third.header();
     third.end(0);
@@ -683,7 +707,7 @@ describe('receiving a snapshot', () => {
       send(sender);
       sender.end(2);
       await bench.settle();
-      assert.deepEqual([bench.offered.length, await bench.staged(), sender.isClosed], [0, undefined, true], what);
+      assert.deepEqual([bench.offered.length, bench.files(), sender.isClosed], [0, [], true], what);
       assert.equal(bench.warnings.length, 1, what);
       const next = await bench.connect();
       next.header();

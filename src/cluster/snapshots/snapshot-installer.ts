@@ -33,8 +33,6 @@ import { type InstallTarget, installStaged, resumeInstallation } from './staged-
  */
 const REBUILD_WAIT_MS = 30_000;
 const POLL_MS = 50;
-/** Longest time that a staged snapshot waits for the decision of Raft's core, in ms. */
-const DECISION_MS = 1_000;
 
 export interface SnapshotInstallerOptions {
   readonly platform: Platform;
@@ -53,13 +51,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** Of the installations under way. */
   readonly chunksLeft = new Map<GroupId, number>();
   readonly #options: SnapshotInstallerOptions;
-  /** Staged snapshots that wait for the decision of Raft's core, by group. */
-  readonly #offered = new Map<GroupId, (isInstalled: boolean) => void>();
-  /** The replicas whose stage is being written by a reception. */
+  /** Staged snapshots that Raft's core has accepted, by group. */
+  readonly #accepted = new Map<GroupId, (isInstalled: boolean) => void>();
+  /** The replicas whose stage belongs to a reception. */
   readonly #receiving = new Map<GroupId, Replica>();
   readonly #installing = new Set<GroupId>();
-  /** Installations under way, which use the data store. */
-  readonly #installations = new Set<Promise<unknown>>();
+  /** Installations and deletions under way, which use the data store or the directory. */
+  readonly #operations = new Set<Promise<unknown>>();
   readonly #channels = new Set<Channel>();
   readonly #turns: InstallTurns;
   #isClosed = false;
@@ -113,8 +111,8 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   /**
-   * Throws, and deletes what is staged, if the disk cannot take another chunk and then the installation of all chunks.
-   * An installation cannot be aborted, so one that does not fit would crash the node again at each start.
+   * Throws if the disk cannot take another chunk and then the installation of all chunks. An installation cannot be
+   * aborted, so one that does not fit would crash the node again at each start.
    */
   async mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void> {
     const replica = this.#options.engine.replicas.get(group);
@@ -126,12 +124,17 @@ export class SnapshotInstaller implements SnapshotDestination {
     if (space.fitsSnapshot(size, 0)) return;
     if (space.fitsSnapshot(size, await this.#options.engine.durable.data.sizeOf(replica.range))) return;
     disks.pause();
-    await this.#stage(group).clear();
     throw new Error(`the disk has too little free space for a snapshot of more than ${size.stagedBytes} bytes`);
   }
 
-  release(group: GroupId): void {
-    this.#receiving.delete(group);
+  release(group: GroupId, stage: SnapshotStage): void {
+    // The next start may need the files, to finish an installation that the shutdown has interrupted.
+    if (this.#isClosed) return;
+    this.#waitedFor(stage.clear())
+      .catch((error: unknown) => {
+        this.#options.log.warn('could not delete a staged snapshot', { group, error: messageOf(error) });
+      })
+      .finally(() => this.#receiving.delete(group));
   }
 
   failed(from: NodeId, error: unknown): void {
@@ -145,22 +148,30 @@ export class SnapshotInstaller implements SnapshotDestination {
 
   /**
    * Gives the Raft message to the core. Resolves with true when the snapshot is installed, or with false when the core
-   * has refused it.
+   * has refused it or the replica is removed first.
    */
   #offerToCore(group: GroupId, message: Message): Promise<boolean> {
-    const replica = this.#options.engine.replicas.get(group);
+    const { engine, platform } = this.#options;
+    const replica = engine.replicas.get(group);
     // A replica that was opened since the snapshot began may have other files.
     if (replica === undefined || replica !== this.#receiving.get(group)) return Promise.resolve(false);
+    replica.step(message);
+    if (!replica.core.isInstalling) return Promise.resolve(false);
     return new Promise<boolean>((resolve) => {
-      this.#offered.set(group, resolve);
-      replica.step(message);
-      // The core decides when the next Ready is handled; if it has not taken the snapshot by then, it never will.
-      this.#options.platform.timers.after(DECISION_MS, () => {
-        if (this.#offered.get(group) !== resolve || this.#installing.has(group)) return;
-        this.#offered.delete(group);
-        resolve(false);
-      });
+      this.#accepted.set(group, resolve);
+      // The next Ready begins the installation. A slow disk can delay it for any time, and a removed replica gets none.
+      const look = (): void => {
+        if (this.#isClosed || this.#accepted.get(group) !== resolve || this.#installing.has(group)) return;
+        if (engine.replicas.get(group) === replica) platform.timers.after(POLL_MS, look);
+        else this.#settle(group, false);
+      };
+      look();
     });
+  }
+
+  #settle(group: GroupId, isInstalled: boolean): void {
+    this.#accepted.get(group)?.(isInstalled);
+    this.#accepted.delete(group);
   }
 
   /**
@@ -201,13 +212,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   // -------------------------------------------------------------------------------------------------------------
   // Installing
 
-  /** Lets `close` wait for the installation: the data store must stay open until it ends. */
-  async #waitedFor<T>(installation: Promise<T>): Promise<T> {
-    this.#installations.add(installation);
+  /** Lets `close` wait for the operation: the data store must stay open, and the directory locked, until it ends. */
+  async #waitedFor<T>(operation: Promise<T>): Promise<T> {
+    this.#operations.add(operation);
     try {
-      return await installation;
+      return await operation;
     } finally {
-      this.#installations.delete(installation);
+      this.#operations.delete(operation);
     }
   }
 
@@ -221,8 +232,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     this.#waitedFor(this.#install(replica)).then(
       () => {
         this.#installing.delete(group);
-        this.#offered.get(group)?.(true);
-        this.#offered.delete(group);
+        this.#settle(group, true);
       },
       (error: unknown) => {
         if (this.#isClosed) return;
@@ -299,6 +309,6 @@ export class SnapshotInstaller implements SnapshotDestination {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const channel of this.#channels) channel.close();
-    await Promise.allSettled(this.#installations);
+    await Promise.allSettled(this.#operations);
   }
 }

@@ -54,7 +54,8 @@ export interface SnapshotDestination {
   mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void>;
   /** The snapshot is staged completely. Resolves with true when it is installed, or with false if it is not needed. */
   offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean>;
-  release(group: GroupId): void;
+  /** Deletes what is left in the stage, and then admits snapshots of the group again. */
+  release(group: GroupId, stage: SnapshotStage): void;
   /** The connection from this node failed, or sent something wrong. */
   failed(from: NodeId, error: unknown): void;
 }
@@ -157,7 +158,7 @@ export class SnapshotReception {
     this.#isOver = true;
     this.#waiting.length = 0;
     if (this.#isWorking || this.#content === null) return;
-    this.#installer.release(this.#content.header.group);
+    this.#installer.release(this.#content.header.group, this.#content.stage);
     this.#content = null;
   }
 }
@@ -183,7 +184,7 @@ function checkedHeader(encoded: Uint8Array, from: NodeId): CheckedHeader {
 
 class IncomingSnapshot {
   readonly header: CheckedHeader;
-  readonly #stage: SnapshotStage;
+  readonly stage: SnapshotStage;
   readonly #range: RecordRange;
   /** Size of the staged chunks. */
   bytes = 0;
@@ -191,13 +192,13 @@ class IncomingSnapshot {
   #recordCount = 0;
 
   constructor(stage: SnapshotStage, header: CheckedHeader, slots: SlotRange) {
-    this.#stage = stage;
+    this.stage = stage;
     this.header = header;
     this.#range = partitionRange(slots);
   }
 
   begin(): Promise<void> {
-    return this.#stage.begin();
+    return this.stage.begin();
   }
 
   /** Throws KahunaError 'DATA_DAMAGED' for a record that could not be installed. */
@@ -207,7 +208,7 @@ class IncomingSnapshot {
       checkRawRecord(record, recordKeyLength(record.key));
       if (!isWithin(record.key, this.#range)) throw malformed('it holds a record of another partition');
     }
-    await this.#stage.addChunk(this.#chunkCount, payload);
+    await this.stage.addChunk(this.#chunkCount, payload);
     this.bytes += payload.length;
     this.#chunkCount++;
     this.#recordCount += records.length;
@@ -218,7 +219,7 @@ class IncomingSnapshot {
     if (end.chunkCount !== this.#chunkCount || end.recordCount !== this.#recordCount) {
       throw malformed(`${end.recordCount} records were announced, ${this.#recordCount} came`);
     }
-    await this.#stage.complete(this.header.encoded, end);
+    await this.stage.complete(this.header.encoded, end);
   }
 }
 

@@ -6,8 +6,8 @@
  *
  * Idea: the stream is first written to files; the data stays as it is. When all chunks are there, one more file is
  * written atomically to mark the snapshot as complete. From then on the installation depends only on this node's disk:
- * it is repeated from the files until it has succeeded, also after a crash. An incomplete snapshot is deleted at the
- * next start.
+ * it is repeated from the files until it has succeeded, also after a crash. A snapshot that is not installed is
+ * deleted when its reception ends, or at the next start.
  *
  * Files in `snapshots/<group>/`: `part-<n>` (the payload of one records message each) and `whole` (u32 bytes of the end
  * message, the end message, the header message). Each begins with u32 crc32 of the rest, so that bits that the disk has
