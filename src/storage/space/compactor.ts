@@ -106,8 +106,8 @@ export class Compactor {
   }
 
   /**
-   * Returns a function to call when the reader is closed, which frees the tables that it has kept. On a tight disk the
-   * next compaction may never come, because those tables can stop the writes.
+   * Call the result when the reader is closed. It schedules compactions that free the tables which the reader has kept.
+   * On a tight disk no other compaction may come, because those tables can stop the writes.
    */
   watchReader(): () => void {
     const beforeBytes = this.#writtenBytes;

@@ -74,15 +74,24 @@ export class ReclaimingStore implements KeyValueStore {
 
   snapshot(range: StoreRange, concurrency?: number): StoreSnapshot {
     const snapshot = this.#store.snapshot(range, concurrency);
-    const closed = this.#compactor.watchReader();
+    const onLastClose = this.#compactor.watchReader();
+    // The snapshot and its iterators keep the same tables.
+    const readers = new Set<StoreSnapshot | StoreIterator>([snapshot]);
+    const leave = (reader: StoreSnapshot | StoreIterator): void => {
+      if (readers.delete(reader) && readers.size === 0) onLastClose();
+    };
     return {
       get seeks(): boolean {
         return snapshot.seeks === true;
       },
       get: (key) => snapshot.get(key),
-      iterator: (options) => watched(snapshot.iterator(options), closed),
+      iterator: (options) => {
+        const iterator = snapshot.iterator(options);
+        readers.add(iterator);
+        return watched(iterator, () => leave(iterator));
+      },
       close: () => {
-        closed();
+        leave(snapshot);
         snapshot.close();
       },
     };
@@ -206,11 +215,11 @@ function sizeOf(store: KeyValueStore, key: Uint8Array): number {
   }
 }
 
-function watched(iterator: StoreIterator, closed: () => void): StoreIterator {
+function watched(iterator: StoreIterator, onClose: () => void): StoreIterator {
   return {
     nextv: (countMax) => iterator.nextv(countMax),
     close: () => {
-      closed();
+      onClose();
       return iterator.close();
     },
   };

@@ -14,8 +14,8 @@ const BALLAST_SHARE = 1 / 5;
 /** LevelDB's smallest write buffer; also a multiple of the log's sector and page. */
 const UNIT_BYTES = 64 * KB;
 /**
- * A compaction syncs each table at once, and the syncs of the Raft log queue behind it. With tables of 8 MiB, a lock
- * takes half as long again during a bulk load (bench: compat/bench/growth).
+ * The size of a LevelDB table, on any disk. A compaction syncs each table at once, and the syncs of the Raft log queue
+ * behind it. With tables of 8 MiB, a lock takes half as long again during a bulk load (bench: compat/bench/growth).
  */
 export const TABLE_BYTES = 2 * MB;
 

@@ -165,6 +165,18 @@ describe('a reclaiming store', () => {
     });
   }
 
+  it('asks for no space while a snapshot still keeps the tables of its closed iterator', async () => {
+    const snapshot = store.snapshot(allRecords());
+    await write(COUNT, spread, 'put');
+    await passRounds(3);
+    let askedCount = 0;
+    Object.assign(space, { level: 'critical', isTight: true, mayCompact: () => ++askedCount > 0 });
+    await snapshot.iterator(allRecords()).close();
+    await passRounds(3);
+    snapshot.close();
+    assert.equal(askedCount, 0);
+  });
+
   it('asks for no space, which could cost the ballast, while a full disk is only read', async () => {
     await write(COUNT, spread, 'put');
     await passRounds(3);
