@@ -117,7 +117,7 @@ export class RaftView {
   }
 
   /** True from the step that accepts a snapshot until `snapshotInstalled`. */
-  get isInstalling(): boolean {
+  get hasAcceptedSnapshot(): boolean {
     return this.state.incoming !== null;
   }
 

@@ -142,9 +142,9 @@ class Bench {
     isQuarantined: true,
     step: (message: Message): void => {
       this.#offer(message);
-      this.replica.core.isInstalling = this.isAccepting;
+      this.replica.core.hasAcceptedSnapshot = this.isAccepting;
     },
-    core: { isInstalling: false },
+    core: { hasAcceptedSnapshot: false },
     applier: { suspend: () => Promise.resolve() },
     replacement: {
       canRebuildFrom: () => 'later',
@@ -590,17 +590,27 @@ describe('receiving a snapshot', () => {
     assert.deepEqual(bench.warnings, []);
   });
 
-  it('leaves its files to the next start if the node closes', async () => {
+  it('deletes nothing after the node has closed', async () => {
     const bench = await new Bench().start();
     const sender = await bench.connect();
     sender.header();
     sender.records(record('a'));
-    sender.end(1);
     await bench.settle();
-    await bench.installer.close();
-    await bench.time.pass(1_000);
+    await bench.disk.until(bench.installer.close());
     await bench.settle();
-    assert.deepEqual(await bench.staged(), ['a']);
+    assert.deepEqual(bench.files(), ['part-0']);
+  });
+
+  it('keeps the files of a backlog', async () => {
+    const bench = await new Bench().start();
+    await bench.disk.until(bench.stage().addFile('backlog-3-77', Buffer.of(1)));
+    const sender = await bench.connect();
+    sender.header();
+    sender.records(record('a'));
+    await bench.settle();
+    await sender.close();
+    await bench.settle();
+    assert.deepEqual(bench.files(), ['backlog-3-77']);
   });
 
   it('deletes its files and takes the next one, whenever its connection breaks', async () => {

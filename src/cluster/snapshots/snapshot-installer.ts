@@ -5,7 +5,7 @@
  * it hands the snapshot back through its Ready, and `install` then replaces the partition's data (staged-data.ts). A
  * copy for damaged data (quarantine.ts) comes the same way; it usually leaves the log as it is.
  */
-import { assert } from '../../base/assert.ts';
+import { assert, rethrowIfBug } from '../../base/assert.ts';
 import { messageOf } from '../../base/errors.ts';
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
@@ -27,11 +27,9 @@ import { type CheckedHeader, type SnapshotDestination, SnapshotReception } from 
 import { SnapshotStage } from './snapshot-stage.ts';
 import { type InstallTarget, installStaged, resumeInstallation } from './staged-data.ts';
 
-/**
- * Longest time that a staged copy waits until the local log is committed up to its index, and the time between two
- * checks, in ms.
- */
+/** Longest time that a staged copy waits until the local log is committed up to its index, in ms. */
 const REBUILD_WAIT_MS = 30_000;
+/** Time between two checks while a staged snapshot waits, in ms. */
 const POLL_MS = 50;
 
 export interface SnapshotInstallerOptions {
@@ -128,10 +126,11 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   release(group: GroupId, stage: SnapshotStage): void {
-    // The next start may need the files, to finish an installation that the shutdown has interrupted.
+    // A deletion must not outlast the lock of the directory. The next start deletes the files.
     if (this.#isClosed) return;
-    this.#waitedFor(stage.clear())
+    this.#waitedFor(stage.discard())
       .catch((error: unknown) => {
+        rethrowIfBug(error);
         this.#options.log.warn('could not delete a staged snapshot', { group, error: messageOf(error) });
       })
       .finally(() => this.#receiving.delete(group));
@@ -156,7 +155,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     // A replica that was opened since the snapshot began may have other files.
     if (replica === undefined || replica !== this.#receiving.get(group)) return Promise.resolve(false);
     replica.step(message);
-    if (!replica.core.isInstalling) return Promise.resolve(false);
+    if (!replica.core.hasAcceptedSnapshot) return Promise.resolve(false);
     return new Promise<boolean>((resolve) => {
       this.#accepted.set(group, resolve);
       // The next Ready begins the installation. A slow disk can delay it for any time, and a removed replica gets none.
@@ -263,7 +262,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     const checkpoint = await installStaged(this.#targetOf(replica, storage), staged);
     this.chunksLeft.delete(replica.group);
     await continueFrom(checkpoint, decodePartitionState(checkpoint.state));
-    await stage.clear();
+    await stage.discard();
     return checkpoint;
   }
 

@@ -1,7 +1,7 @@
 /**
  * Receives one snapshot over a connection and stages it.
  *
- * Problem: a snapshot that is staged completely will be installed, now or at the next start, whatever happens to its
+ * Problem: a snapshot that is staged completely may be installed, now or at the next start, whatever happens to its
  * sender. So it must be installable, and no two streams may write to one stage.
  *
  * Idea: everything is checked before it is staged (the header with all its fields, each record with its seal and
@@ -52,9 +52,9 @@ export interface SnapshotDestination {
   /** The group's stage, which the caller alone may use until `release`; null if no snapshot is wanted now. */
   admit(header: CheckedHeader): { readonly stage: SnapshotStage; readonly slots: SlotRange } | null;
   mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void>;
-  /** The snapshot is staged completely. Resolves with true when it is installed, or with false if it is not needed. */
+  /** The snapshot is staged completely. Resolves with whether it was installed. */
   offer(group: GroupId, message: Message, purpose: SnapshotPurpose): Promise<boolean>;
-  /** Deletes what is left in the stage, and then admits snapshots of the group again. */
+  /** Deletes what is left of the snapshot, and then admits snapshots of the group again. */
   release(group: GroupId, stage: SnapshotStage): void;
   /** The connection from this node failed, or sent something wrong. */
   failed(from: NodeId, error: unknown): void;

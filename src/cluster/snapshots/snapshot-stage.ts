@@ -44,8 +44,18 @@ export class SnapshotStage {
     return (await this.#disk.list(this.#directory)).length === 0;
   }
 
+  /** Deletes all files, including those of backlogs. */
   async clear(): Promise<void> {
+    await this.#remove(await this.#disk.list(this.#directory));
+  }
+
+  /** Deletes the snapshot, including its temporary files. */
+  async discard(): Promise<void> {
     const names = await this.#disk.list(this.#directory);
+    await this.#remove(names.filter((name) => name.startsWith(WHOLE) || name.startsWith('part-')));
+  }
+
+  async #remove(names: readonly string[]): Promise<void> {
     // The completion marker is deleted first.
     if (names.includes(WHOLE)) {
       await this.#disk.remove(`${this.#directory}/${WHOLE}`);
@@ -56,7 +66,7 @@ export class SnapshotStage {
 
   async begin(): Promise<void> {
     await this.#disk.makeDirectory(this.#directory);
-    await this.clear();
+    await this.discard();
   }
 
   async addChunk(number: number, payload: Uint8Array): Promise<void> {
@@ -64,8 +74,8 @@ export class SnapshotStage {
   }
 
   /**
-   * For the files of a backlog (backlog.ts), which are deleted with the others. They need not survive a crash, but
-   * without the syncs, the p99 of locks is several times as high while a node is away.
+   * For the files of a backlog (backlog.ts). They need not survive a crash, but without the syncs, the p99 of locks is
+   * several times as high while a node is away.
    */
   async addFile(name: string, payload: Uint8Array): Promise<void> {
     await this.#disk.makeDirectory(this.#directory);
