@@ -220,6 +220,43 @@ describe('a node that needs two large snapshots from one leader @slow', () => {
   });
 });
 
+describe('a node that has lost its disk after a split @slow', () => {
+  let scene: Scene;
+  const keyCountAt = (group) => scene.replicaAt('n3', group)?.appliedState.keyCounts[0];
+
+  /** The transfer of the first partition takes twenty seconds. Another node sends the second, which is small. */
+  beforeEach(async () => {
+    const values = { 'log-memory-size': 64 * 1024, 'snapshot-rate': 100_000, 'command-timeout': 1_000, partitions: 1 };
+    const members = [...MEMBERS, 'n4', 'n5'];
+    scene = await Scene.start({ members, values: { ...values, 'checkpoint-interval': 1_000 } });
+    await scene.ask('KAHUNA.CLUSTER BALANCE PAUSE');
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    for (const partition of [1, 2]) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${partition} n${partition}`);
+    for (let i = 0; i < 40; i++) await scene.ask(`SET ${LEFT}${i} ${'x'.repeat(50_000)}`);
+    await scene.ask(`SET ${RIGHT} v`);
+    await scene.cluster.time.pass(10_000);
+    await scene.stop('n3');
+    scene.cluster.wipe('n3');
+  });
+
+  async function expectSmallOneFirst(): Promise<void> {
+    await scene.start('n3');
+    await scene.cluster.time.until(() => keyCountAt(2) === 1);
+    assert.equal(scene.replicaAt('n3', 1).lastIndex, 0);
+    await scene.cluster.time.until(() => [1, 2].every((group) => scene.replicaAt('n3', group).role !== 'learner'));
+    assert.equal(keyCountAt(1), 40);
+    await scene.close();
+  }
+
+  it('rebuilds the new partition without waiting for the one that it comes from', expectSmallOneFirst);
+
+  it('does so while the metadata group has no majority', async () => {
+    for (const name of ['n4', 'n5']) await scene.stop(name);
+    await expectSmallOneFirst();
+  });
+});
+
 describe('a replica that waits for a copy of its damaged data', () => {
   it('takes no more entries when its log is full, and gets them afterwards', async () => {
     const scene = await Scene.start({ members: MEMBERS, values: { partitions: 1, 'snapshot-rate': 1_000 } });

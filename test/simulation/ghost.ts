@@ -5,7 +5,7 @@
  * Rules: there is one leader per term; a new leader holds all entries committed in earlier terms; the entry committed
  * at an index is the same everywhere and never changes; commit and applied indices of a running node never fall; a node
  * never starts in a term below one that it led; equal applied indices have equal state hashes; the log contains the
- * answer to a request only once; no voter deletes its replica, unless the partition was merged.
+ * answer to a request only once; no voter deletes an entry or a vote with its replica, unless the partition was merged.
  */
 import { crc32 } from '../../src/base/checksum.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
@@ -75,7 +75,8 @@ export class Ghost {
   #leaves(node: string, replica: Replica): void {
     const group = this.#group(replica.group);
     group.ledTerms.delete(node);
-    if (isVoterOf(group.conf, replica.node))
+    const hasNothing = replica.core.lastIndex === 0 && replica.core.isAmnesiac;
+    if (isVoterOf(group.conf, replica.node) && !hasNothing)
       this.#violation(`${node} deletes its replica of group ${replica.group}, in which it votes`);
   }
 

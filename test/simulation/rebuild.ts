@@ -23,5 +23,11 @@ export async function rebuild(world: World, machine: SimMachine, afterMs: number
 function votesAgain(world: World, machine: SimMachine): boolean {
   const running = world.running(machine);
   if (running === undefined) return false;
-  return [...running.cluster.engine.durable.replicas.values()].every(({ role }) => role !== 'learner');
+  const { cluster } = running;
+  const open = cluster.engine.durable.replicas;
+  // While an outdated replica is being removed, those of its slots are not open.
+  const isMissing = cluster
+    .partitions()
+    .some(({ id, replicas }) => replicas.includes(cluster.self.id) && !open.has(id));
+  return !isMissing && [...open.values()].every(({ role }) => role !== 'learner');
 }

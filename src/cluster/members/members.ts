@@ -79,8 +79,8 @@ export class Members {
   }
 
   /**
-   * True if the file holds the current list. Replicas are added and removed only then, so that the list read at a
-   * restart matches what is on the disk.
+   * True if the file holds the current list. Replicas are added, and their data is removed, only then, so that the
+   * list read at a restart matches what is on the disk.
    */
   get isStored(): boolean {
     return this.#stored === this.#host.topology.list;

@@ -161,7 +161,7 @@ export class NodeReplicas {
     return replica;
   }
 
-  /** Does the work that is due: opens replicas that waited for the list, and removes those that have moved away. */
+  /** Does the work that is due: opens replicas that waited for the list, and removes those that may go. */
   look(): void {
     const { members, memberText } = this.#components;
     if (this.#postponed.size > 0 && memberText.isCurrent && members.isStored) {

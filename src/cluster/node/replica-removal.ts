@@ -6,6 +6,11 @@
  * leader has counted on it since. If it gets the partition again, it begins like a node that has lost its disk
  * (raft/amnesia.ts).
  *
+ * A node that has lost its disk opens the partitions with which the cluster began. If such a replica has received
+ * nothing when the node learns of a split, it is *outdated*: it is deleted at once, and opened again with its present
+ * slots. Otherwise the partitions that were split off must wait until the original one has installed its snapshot
+ * (bench: compat/bench/growth).
+ *
  * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and the next startup finishes
  * the work.
  */
@@ -70,9 +75,9 @@ export class ReplicaRemoval {
     }
   }
 
-  /** Begins to remove a replica, if there is one that has moved away. */
+  /** Begins to remove a replica, if there is one that may go. */
   look(): void {
-    if (this.#isBusy || this.#components.memberText.revision === 0) return;
+    if (this.#isBusy) return;
     const replica = [...this.#components.engine.durable.replicas.values()].find((one) => this.#mayGo(one));
     if (replica === undefined) return;
     this.#isBusy = true;
@@ -91,13 +96,15 @@ export class ReplicaRemoval {
 
   #mayGo(replica: Replica): boolean {
     const { group, node } = replica;
-    const { members, snapshotInstaller, engine } = this.#components;
+    const { members, memberText, snapshotInstaller, engine } = this.#components;
+    if (this.#isClosed || snapshotInstaller.isReceiving(group)) return false;
+    if (this.#isOutdated(replica)) return true;
+    if (memberText.revision === 0 || !members.isStored) return false;
     const { list } = this.#options.topology;
     const holders = holdersOf(list, group);
     const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.mergeIn.absorbs(group);
     // The list names neither the metadata group, nor one that has just been split off.
     if ((holders.length === 0 && !isLeftOver) || holders.includes(node)) return false;
-    if (this.#isClosed || !members.isStored || snapshotInstaller.isReceiving(group)) return false;
     // An entry may still split off a group that stays here.
     if (replica.appliedIndex < replica.commitIndex && !replica.isQuarantined) return false;
     // A damaged replica makes no checkpoint, and this group may come from it.
@@ -105,8 +112,19 @@ export class ReplicaRemoval {
     return ![...engine.durable.replicas.values()].some((other) => other.isQuarantined && mayBeParent(other));
   }
 
+  /** No leader counts on such a replica, whatever the current list says. */
+  #isOutdated(replica: Replica): boolean {
+    const { core, group } = replica;
+    return core.isAmnesiac && core.lastIndex === 0 && this.#isHolder(group) && !replica.isListed;
+  }
+
+  #isHolder(group: GroupId): boolean {
+    const { list, self } = this.#options.topology;
+    return holdersOf(list, group).includes(self.id);
+  }
+
   async #removeIfSure(replica: Replica): Promise<void> {
-    await this.#components.memberText.refresh();
+    if (!this.#isOutdated(replica)) await this.#components.memberText.refresh();
     if (!this.#mayGo(replica)) return;
     this.#removing = this.#remove(replica);
     await this.#removing;
@@ -143,7 +161,8 @@ export class ReplicaRemoval {
     await engine.whenFlushed();
     await platform.disk.remove(this.#path);
     await platform.disk.syncDirectory(dataDirectory);
-    for (const group of groups) log.info('removed a replica that has moved away', { group });
+    for (const group of groups)
+      log.info(`removed a replica ${this.#isHolder(group) ? 'to open it anew' : 'that has moved away'}`, { group });
   }
 
   /** Resolves when no removal uses the stores. The engine must still run. */
