@@ -285,6 +285,8 @@ export class SimBoot implements Platform {
   readonly network: Network;
   readonly disk: Disk;
   isAlive = true;
+  /** The simulated time at which its last pause ended. */
+  resumedMs = 0;
   #isPaused = false;
   #waiting: (() => void)[] = [];
   #dueAtEnd: (() => void)[] = [];
@@ -357,6 +359,7 @@ export class SimBoot implements Platform {
   resume(): void {
     if (this.machine.isSuspended) return;
     this.#isPaused = false;
+    this.resumedMs = this.machine.options.scheduler.nowMs;
     const waiting = this.#waiting;
     this.#waiting = [];
     // One after the other, like the event loop, each with the callbacks of its promises.

@@ -4,6 +4,7 @@
  */
 import { slotOfKey } from '../../src/base/slots.ts';
 import { bareId } from '../../src/base/subrecord-ids.ts';
+import { isLockKey, lockKeysOf } from '../../src/commands/locks/lock-keys.ts';
 import type { LeaderState } from '../../src/partition/leader/leader-state.ts';
 import { type ScannedRecord, scannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { elementPayload } from '../../src/partition/records/subrecords.ts';
@@ -27,7 +28,6 @@ const PAUSE_PER_RECORD_MS = 1;
 interface Watched {
   /** Simulated ms since which the leader has been able to delete. */
   ableSinceMs: number;
-  steppedMs: number;
   nextCheckMs: number;
 }
 
@@ -42,23 +42,20 @@ export class Punctuality {
   /** It uses no timer, because an event more would change the run of every seed. */
   afterStep(machine: SimMachine): void {
     const world = this.#world;
-    const { workloads, heartbeatMs } = world.profile;
+    const { workloads } = world.profile;
     if (!workloads.includes('expiry') && !workloads.includes('fieldExpiry')) return;
     const { nowMs } = world.scheduler;
     for (const { leadership } of world.running(machine)?.cluster.engine.durable.replicas.values() ?? []) {
       const leader = leadership.leaderState;
       if (leader === null) continue;
-      const watched = this.#leaders.get(leader) ?? { ableSinceMs: nowMs, steppedMs: nowMs, nextCheckMs: nowMs };
+      const watched = this.#leaders.get(leader) ?? { ableSinceMs: nowMs, nextCheckMs: nowMs };
       this.#leaders.set(leader, watched);
-      // A node takes a step for each tick of Raft, unless it is paused.
-      if (!canDelete(leader) || nowMs - watched.steppedMs > heartbeatMs + 20)
-        watched.ableSinceMs = Math.max(watched.ableSinceMs, nowMs);
+      watched.ableSinceMs = Math.max(watched.ableSinceMs, canDelete(leader) ? machine.boot.resumedMs : nowMs);
       if (!leader.expiries.isIndexed) watched.ableSinceMs = nowMs + INDEX_NOTICED_MS;
-      watched.steppedMs = nowMs;
       if (nowMs - watched.ableSinceMs <= LATE_MS_MAX || nowMs < watched.nextCheckMs) continue;
       const keys = machine.device.keys();
       watched.nextCheckMs = nowMs + PAUSE_MS + keys.length * PAUSE_PER_RECORD_MS;
-      if (!world.mayBeDamaged(machine)) this.#check(machine, leader, keys);
+      if (!world.hasDamage) this.#check(machine, leader, keys);
     }
   }
 
@@ -73,8 +70,14 @@ export class Punctuality {
         `${machine.name}, group ${host.group}: ${name} is there ${lateMs} ms after its expiry`,
       );
     };
-    for (let namespace = 0; namespace < DATABASE_COUNT; namespace++)
-      for (const { key, dueAtMs } of view.residents.keysOf(namespace)) checkDue(`key ${key} in memory`, dueAtMs);
+    for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
+      for (const resident of view.residents.keysOf(namespace)) {
+        const { key, dueAtMs, scheduledAtMs } = resident;
+        // A lock whose renewal may be waiting is looked at again later.
+        const mayBePostponed = dueAtMs !== 0 && isLockKey(lockKeysOf(view.encodingLimits), key, resident);
+        checkDue(`key ${key} in memory`, mayBePostponed ? Math.max(dueAtMs, scheduledAtMs) : dueAtMs);
+      }
+    }
     for (const key of keys) {
       if (!isWithin(key, host.range) || decodeRecordKey(key).version !== undefined) continue;
       const record = scannedRecord({ key, ...openRecord(key, machine.device.read(key) as Uint8Array) });

@@ -374,7 +374,12 @@ export class World {
     if (this.isGrowing && !this.isGrown) return false;
     // A node that is restored opens a new group only when it has removed the partitions that had its slots.
     if (this.profile.faults.includes('merge') && !this.areAllVoting) return false;
-    return !this.#expectations.hasDamage && !this.hasQuarantine && !this.strays.areLeft;
+    return !this.hasDamage;
+  }
+
+  /** True if some replica has damaged or stray records, whether or not it has found them. */
+  get hasDamage(): boolean {
+    return this.#expectations.hasDamage || this.hasQuarantine || this.strays.areLeft;
   }
 
   /** True if some replica knows that its data is damaged and waits for a copy; its disk has a mark, or will get one. */
