@@ -6,8 +6,7 @@
  * would be shorter by the step.
  *
  * Idea: the file `time-lag` contains the lag in ms, and the next start subtracts it from the wall clock. It changes in
- * the same steps as the times that clients see (wall-time.ts), so that EXPIRETIME is the same after a restart. A
- * difference up to CLOCK_ERROR_MS does not count as lag.
+ * the same steps as the times that clients see (wall-time.ts), so that EXPIRETIME is the same after a restart.
  *
  * Members of a cluster store no lag, because they tell each other the time. A restart of all nodes brings partitions
  * with very different times together again.
@@ -15,7 +14,7 @@
 import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { CLOCK_ERROR_MS, steady } from '../../partition/wall-time.ts';
+import { steady } from '../../partition/wall-time.ts';
 import type { LiveTopology } from '../topology.ts';
 
 const FILE = 'time-lag';
@@ -53,7 +52,7 @@ export class TimeLag {
   update(): void {
     if (this.#host.topology.others.length > 0) return;
     const lagMs = Math.max(0, ...Array.from(this.#host.replicas.values(), ({ time }) => time.lagMs));
-    const ms = lagMs > CLOCK_ERROR_MS ? steady(lagMs, this.#ms) : 0;
+    const ms = steady(lagMs, this.#ms);
     if (ms !== this.#ms) this.#keep(ms);
   }
 
