@@ -250,7 +250,8 @@ export class NodeReplicas {
       // A new group has had no leader, so there is no lease to wait for.
       usesLeases: values['read-consistency'] === 'lease' && (begun === undefined || hasLog),
     });
-    const slots = { ...(stored.applied.state.slots ?? (hasLog ? topology.firstSpan(group) : undefined) ?? placed) };
+    const firstSpan = hasLog || installed !== undefined ? topology.firstSpan(group) : undefined;
+    const slots = { ...(stored.applied.state.slots ?? firstSpan ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);
     const reader = new RecordReader(data, platform, slotOf);
     const names = this.#names.get(data) ?? new IndexedNames(data.indexes);

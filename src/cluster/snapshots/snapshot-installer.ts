@@ -102,10 +102,14 @@ export class SnapshotInstaller implements SnapshotDestination {
     if (replica === undefined || this.isReceiving(group)) return null;
     if (purpose === SNAPSHOT_PURPOSES.rebuild && !replica.isQuarantined) return null;
     // A snapshot from before a split would reach into the slots of another replica here.
-    const slots = decodePartitionState(state).slots ?? this.#options.firstSpan(group) ?? replica.slots;
+    const slots = this.#slotsOf(decodePartitionState(state), replica);
     if (replica.isMuted || this.#options.isFrozen(replica) || slots.last > replica.slots.last) return null;
     this.#receiving.set(group, replica);
     return { stage: this.#stage(group, this.#options.engine.storageOf(replica)), slots: replica.slots };
+  }
+
+  #slotsOf(state: PartitionState, { group, slots }: Pick<Replica, 'group' | 'slots'>): Replica['slots'] {
+    return state.slots ?? this.#options.firstSpan(group) ?? slots;
   }
 
   /**
@@ -290,7 +294,8 @@ export class SnapshotInstaller implements SnapshotDestination {
       while (!this.#isClosed && !this.#turns.tryTake(group, { ...claim, isUrgent: isUrgent(group) }, bytes))
         await sleep(platform, POLL_MS);
     };
-    return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
+    const slotsOf = (state: PartitionState): Replica['slots'] => this.#slotsOf(state, { group, slots });
+    return { group, slots, slotsOf, storage, beforeChunk, isClosed: () => this.#isClosed };
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

@@ -8,7 +8,7 @@ import type { GroupId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { decode } from '../../base/schema.ts';
 import { CARRIED_ANSWERS, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
-import { decodePartitionState } from '../../partition/records/partition-state.ts';
+import { decodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
@@ -20,6 +20,8 @@ import type { RawRecord } from '../../storage/data/types.ts';
 
 export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
   readonly storage: StorageClass;
+  /** The slots that a snapshot with this state covers. */
+  readonly slotsOf: (state: PartitionState) => Replica['slots'];
   /** True once the node is being closed. */
   readonly isClosed: () => boolean;
   /** Called before each chunk. Resolves when the store can take its bytes without stalling. */
@@ -34,10 +36,13 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   assert(metadata !== null, 'a staged snapshot has metadata');
   const { index, term } = metadata;
   const state = Uint8Array.from(staged.header.state);
-  const { holds, lastTimestamp } = decodePartitionState(state);
+  const decoded = decodePartitionState(state);
+  const { holds, lastTimestamp } = decoded;
+  // After a restart, the target's slots may come from a member list that knows of a later split than the snapshot.
+  const range = partitionRange({ ...slots, last: Math.max(slots.last, target.slotsOf(decoded).last) });
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, holds.floor);
-  const install = await data.beginInstall(group, [partitionRange(slots)], staged.header.historyFloor);
+  const install = await data.beginInstall(group, [range], staged.header.historyFloor);
   // LevelDB picks the tables to compact round-robin by key. Ascending records keep it from wrapping around, which would
   // rewrite every other partition that has had a write (bench: compat/bench/growth).
   const { chunkCount } = staged.end;
