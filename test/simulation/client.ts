@@ -101,7 +101,8 @@ export class SimClient implements StageClient {
       const giveUp = (): void => {
         const leftMs = this.#mustAnswerWithin(startMs);
         if (leftMs > 0 && leftMs < Number.POSITIVE_INFINITY) {
-          timer = scheduler.after(leftMs, giveUp);
+          // The server may lose its power meanwhile, which closes no connection.
+          timer = scheduler.after(Math.min(leftMs, CLIENT_GRACE_MS), giveUp);
           return;
         }
         if (leftMs <= 0)
