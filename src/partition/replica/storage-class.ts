@@ -8,6 +8,7 @@ import type { GroupId, Term } from '../../base/ids.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
 import type { WholeFiles } from '../../storage/memory/memory-files.ts';
+import { isDamage } from '../damage.ts';
 import { CHECKPOINT_LOG_BYTES, COMPACT_AGAIN_MS } from '../limits.ts';
 import { HistoryKeeper, type HistorySettings } from './history-keeper.ts';
 import type { Replica } from './replica.ts';
@@ -108,7 +109,7 @@ export class StorageClass {
     }
     if (!isDue) return nextMs;
     this.checkpoint().catch((error: unknown) => {
-      this.#options.platform.process.fatal('dataWrite', 'a checkpoint failed', error);
+      this.#options.platform.process.fatal(isDamage(error) ? 'dataDamaged' : 'dataWrite', 'a checkpoint failed', error);
     });
     // The end of the checkpoint asks for the next run.
     return Number.POSITIVE_INFINITY;
