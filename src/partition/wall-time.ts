@@ -32,12 +32,14 @@ export class WallTime {
   #originMs: number;
   /** True if that has happened since the last answer of a voter. */
   #isOutdated = false;
-  #aheadMs = 0;
+  #aheadMs: number;
 
   constructor(clock: Clock, time: PartitionTime) {
     this.#clock = clock;
     this.#time = time;
     this.#originMs = clock.wallMs() - clock.monotonicMs();
+    // A lag of one step that was stored before a restart would otherwise go unnoticed.
+    this.#aheadMs = time.lagMs;
   }
 
   /** Another voter has sent the present time of its wall clock. */

@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000;
 const NOTICED_MS = 1_000;
 
 describe('the lag of partition time', () => {
-  for (const forwardMs of [500, 5 * HOUR_MS])
+  for (const forwardMs of [120, 500, 5 * HOUR_MS])
     it(`lets leases and times to live outlast a restart after the clock was set forward by ${forwardMs} ms`, async () => {
       const world = new SmallCluster({ values: { partitions: 2 } });
       let stepMs = 0;
