@@ -73,8 +73,9 @@ export class Punctuality {
     for (let namespace = 0; namespace < DATABASE_COUNT; namespace++) {
       for (const resident of view.residents.keysOf(namespace)) {
         const { key, dueAtMs, scheduledAtMs } = resident;
-        // A lock whose renewal may be waiting is looked at again later.
-        const mayBePostponed = dueAtMs !== 0 && isLockKey(lockKeysOf(view.encodingLimits), key, resident);
+        // A lock whose renewal may be waiting is looked at again shortly.
+        const isSoon = dueAtMs !== 0 && scheduledAtMs <= host.time.estimateMs + LATE_MS_MAX;
+        const mayBePostponed = isSoon && isLockKey(lockKeysOf(view.encodingLimits), key, resident);
         checkDue(`key ${key} in memory`, mayBePostponed ? Math.max(dueAtMs, scheduledAtMs) : dueAtMs);
       }
     }

@@ -372,9 +372,8 @@ export class World {
   mayBeDamaged(machine: SimMachine): boolean {
     if (this.isHealed || this.isRebuilding || this.isInTrouble(machine)) return false;
     if (this.isGrowing && !this.isGrown) return false;
-    // A node that has missed a split or a merge has no vote in the new group until that group's leader has restored it.
-    const makesGroups = this.profile.faults.some((name) => name === 'merge' || name === 'split');
-    if (makesGroups && !this.areAllVoting) return false;
+    // A node that is restored opens a new group only when it has removed the partitions that had its slots.
+    if (this.profile.faults.includes('merge') && !this.areAllVoting) return false;
     return !this.hasDamage;
   }
 
