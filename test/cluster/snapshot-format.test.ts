@@ -65,7 +65,7 @@ describe('snapshot header', () => {
       assert.deepEqual([group, floor, floors.length], [3, 8, 0], 'what is held is held before anything is installed');
       return Promise.resolve();
     };
-    const storage = { data, history: { holds: hold } } as never;
+    const storage = { data, raftLog: { recovered: new Map() }, history: { holds: hold } } as never;
     const writer = new ByteWriter();
     encodeMessage(
       { ...draftMessage(MESSAGE_TYPES.snapshot, 1, 2, 4), snapshot: { index: 9, term: 4, confState: CONF } },

@@ -71,6 +71,7 @@ class Bench {
   readonly raftLog = {
     recovered: {
       get: () => ({ entries: [], compacted: { index: this.found.inLog, term: 1 } }),
+      [Symbol.iterator]: () => [].values(),
     },
     stageReset: (_: unknown, checkpoint: LogCheckpoint) => this.resets.push(checkpoint),
     flush: (done: () => void) => {

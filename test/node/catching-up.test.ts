@@ -257,38 +257,6 @@ describe('a node that has lost its disk after a split @slow', () => {
   });
 });
 
-describe('a node that stops before it has installed a snapshot from before a split @slow', () => {
-  for (const earlierSplits of [0, 1]) {
-    it(`installs it with the slots that it had then, after ${earlierSplits} earlier splits`, async () => {
-      const scene = await Scene.start({ members: [...MEMBERS, 'n4'], values: { partitions: 1 } });
-      const { time } = scene.cluster;
-      const split = async (at) => {
-        const count = scene.nodes.get('n4').cluster.partitions().length;
-        await scene.ask(`KAHUNA.CLUSTER SPLIT 1 ${at}`);
-        await time.until(() => scene.nodes.get('n4').cluster.partitions().length > count);
-      };
-      await scene.ask('KAHUNA.CLUSTER BALANCE PAUSE');
-      await scene.ask(`MSET ${LEFT} left ${RIGHT} right`);
-      if (earlierSplits > 0) await split(16_383);
-      let isStaged = false;
-      scene.nodes.get('n4').components.snapshotInstaller.install = () => (isStaged = true);
-      await scene.ask('KAHUNA.CLUSTER MOVE 1 FROM n3 TO n4');
-      await time.until(() => isStaged);
-      await split(8_192);
-      await time.pass(1_000);
-      await scene.stop('n4');
-
-      await scene.start('n4');
-      assert.equal(scene.replicaAt('n4', 1).slots.last, 16_383 - earlierSplits);
-      const groups = [1, 2 + earlierSplits];
-      await time.until(() => groups.every((group) => scene.replicaAt('n4', group)?.role === 'follower'));
-      await scene.lead('n4', ...groups);
-      assert.deepEqual(await scene.ask(`MGET ${LEFT} ${RIGHT}`), ['left', 'right']);
-      await scene.close();
-    });
-  }
-});
-
 describe('a replica that waits for a copy of its damaged data', () => {
   it('takes no more entries when its log is full, and gets them afterwards', async () => {
     const scene = await Scene.start({ members: MEMBERS, values: { partitions: 1, 'snapshot-rate': 1_000 } });

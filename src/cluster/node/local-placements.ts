@@ -62,7 +62,3 @@ export function isFrozen({ appliedState: { frozen } }: Replica, list: MemberList
 }
 
 const NOTHING = new Uint8Array(0);
-
-export function overlap(a: SlotSpan, b: SlotSpan): boolean {
-  return a.first <= b.last && b.first <= a.last;
-}

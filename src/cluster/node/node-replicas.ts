@@ -7,7 +7,7 @@ import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
 import { IndexedNames } from '../../partition/records/indexed-names.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
-import { hasSlot, type SlotSpan } from '../../partition/records/slot-spans.ts';
+import { hasSlot, overlap, type SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
@@ -18,7 +18,7 @@ import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
 import type { RaftMessages } from '../members/raft-messages.ts';
 import { inflightBytesTo } from './inflight-bytes.ts';
 import type { InheritedState } from './inherited-state.ts';
-import { isFrozen, type LocalPlacement, localPlacements, overlap } from './local-placements.ts';
+import { isFrozen, type LocalPlacement, localPlacements } from './local-placements.ts';
 import { MergeIn, type MergeInEvents } from './merge-in.ts';
 import type { ClusterNodeOptions, ReplicaComponents } from './node-options.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
@@ -161,7 +161,7 @@ export class NodeReplicas {
     return replica;
   }
 
-  /** Does the work that is due: opens replicas that waited for the list, and removes those that may go. */
+  /** Does the work that is due: opens replicas that waited for the list, and removes those that are no longer needed. */
   look(): void {
     const { members, memberText } = this.#components;
     if (this.#postponed.size > 0 && memberText.isCurrent && members.isStored) {
@@ -250,6 +250,7 @@ export class NodeReplicas {
       // A new group has had no leader, so there is no lease to wait for.
       usesLeases: values['read-consistency'] === 'lease' && (begun === undefined || hasLog),
     });
+    // A state without slots precedes the first split. Only a replica that has no state yet takes those of the list.
     const firstSpan = hasLog || installed !== undefined ? topology.firstSpan(group) : undefined;
     const slots = { ...(stored.applied.state.slots ?? firstSpan ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);

@@ -1,5 +1,5 @@
 /**
- * Deletes the replicas that have moved to other nodes, or were merged without this node, one at a time.
+ * Deletes the replicas that have moved to other nodes, were merged without this node, or are outdated, one at a time.
  *
  * The list that a node knows may be old, and the group may count on the replica again. So the replica first stops
  * answering, and then the node reads the current list. If the node is not a holder there (metadata/placement.ts), no
@@ -8,8 +8,8 @@
  *
  * A node that has lost its disk opens the partitions with which the cluster began. If such a replica has received
  * nothing when the node learns of a split, it is *outdated*: it is deleted at once, and opened again with its present
- * slots. Otherwise the partitions that were split off must wait until the original one has installed its snapshot
- * (bench: compat/bench/growth).
+ * slots. Without this, the partitions that were split off would wait until the original one has installed its
+ * snapshot (bench: compat/bench/growth).
  *
  * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and the next startup finishes
  * the work.
@@ -75,7 +75,7 @@ export class ReplicaRemoval {
     }
   }
 
-  /** Begins to remove a replica, if there is one that may go. */
+  /** Begins to remove a replica, if there is one that can be removed. */
   look(): void {
     if (this.#isBusy) return;
     const replica = [...this.#components.engine.durable.replicas.values()].find((one) => this.#mayGo(one));
@@ -95,16 +95,15 @@ export class ReplicaRemoval {
   }
 
   #mayGo(replica: Replica): boolean {
-    const { group, node } = replica;
+    const { group } = replica;
     const { members, memberText, snapshotInstaller, engine } = this.#components;
     if (this.#isClosed || snapshotInstaller.isReceiving(group)) return false;
     if (this.#isOutdated(replica)) return true;
     if (memberText.revision === 0 || !members.isStored) return false;
     const { list } = this.#options.topology;
-    const holders = holdersOf(list, group);
     const isLeftOver = standingOf(list, group) === 'merged' && !this.#events.mergeIn.absorbs(group);
     // The list names neither the metadata group, nor one that has just been split off.
-    if ((holders.length === 0 && !isLeftOver) || holders.includes(node)) return false;
+    if ((holdersOf(list, group).length === 0 && !isLeftOver) || this.#isHolder(group)) return false;
     // An entry may still split off a group that stays here.
     if (replica.appliedIndex < replica.commitIndex && !replica.isQuarantined) return false;
     // A damaged replica makes no checkpoint, and this group may come from it.
@@ -162,7 +161,7 @@ export class ReplicaRemoval {
     await platform.disk.remove(this.#path);
     await platform.disk.syncDirectory(dataDirectory);
     for (const group of groups)
-      log.info(`removed a replica ${this.#isHolder(group) ? 'to open it anew' : 'that has moved away'}`, { group });
+      log.info(`removed a replica ${this.#isHolder(group) ? 'to reopen it' : 'that has moved away'}`, { group });
   }
 
   /** Resolves when no removal uses the stores. The engine must still run. */

@@ -281,7 +281,8 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */
   resume(group: GroupId, slots: Replica['slots']): Promise<LogCheckpoint | undefined> {
     const { engine, log } = this.#options;
-    return resumeInstallation(this.#targetOf({ group, slots }, engine.durable), this.#stage(group), log);
+    const target = this.#targetOf({ group, slots }, engine.durable);
+    return resumeInstallation({ ...target, slotsOf: (state) => this.#slotsOf(state, target) }, this.#stage(group), log);
   }
 
   #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
@@ -294,8 +295,7 @@ export class SnapshotInstaller implements SnapshotDestination {
       while (!this.#isClosed && !this.#turns.tryTake(group, { ...claim, isUrgent: isUrgent(group) }, bytes))
         await sleep(platform, POLL_MS);
     };
-    const slotsOf = (state: PartitionState): Replica['slots'] => this.#slotsOf(state, { group, slots });
-    return { group, slots, slotsOf, storage, beforeChunk, isClosed: () => this.#isClosed };
+    return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

@@ -10,6 +10,7 @@ import { decode } from '../../base/schema.ts';
 import { CARRIED_ANSWERS, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
+import { overlap } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
@@ -20,8 +21,6 @@ import type { RawRecord } from '../../storage/data/types.ts';
 
 export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
   readonly storage: StorageClass;
-  /** The slots that a snapshot with this state covers. */
-  readonly slotsOf: (state: PartitionState) => Replica['slots'];
   /** True once the node is being closed. */
   readonly isClosed: () => boolean;
   /** Called before each chunk. Resolves when the store can take its bytes without stalling. */
@@ -36,13 +35,11 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   assert(metadata !== null, 'a staged snapshot has metadata');
   const { index, term } = metadata;
   const state = Uint8Array.from(staged.header.state);
-  const decoded = decodePartitionState(state);
-  const { holds, lastTimestamp } = decoded;
-  // After a restart, the target's slots may come from a member list that knows of a later split than the snapshot.
-  const range = partitionRange({ ...slots, last: Math.max(slots.last, target.slotsOf(decoded).last) });
+  const { holds, lastTimestamp } = decodePartitionState(state);
+  await forgetWaitingGroups(target);
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, holds.floor);
-  const install = await data.beginInstall(group, [range], staged.header.historyFloor);
+  const install = await data.beginInstall(group, [partitionRange(slots)], staged.header.historyFloor);
   // LevelDB picks the tables to compact round-robin by key. Ascending records keep it from wrapping around, which would
   // rewrite every other partition that has had a write (bench: compat/bench/growth).
   const { chunkCount } = staged.end;
@@ -66,9 +63,26 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   return { index, term, state };
 }
 
-/** At start, before there is a replica. Deletes the files, whether they were needed or not. */
+/**
+ * A replica that has started from a checkpoint before a split has the slots of later groups, which wait to be opened.
+ * The installation deletes their records, so the store must no longer report their state, even after a crash. They then
+ * open in quarantine.
+ */
+async function forgetWaitingGroups({ group, slots, storage }: InstallTarget): Promise<void> {
+  for (const [other, { checkpoint }] of [...storage.raftLog.recovered]) {
+    if (other <= group || storage.replicas.has(other) || checkpoint.index === 0) continue;
+    const theirs = decodePartitionState(checkpoint.state).slots;
+    if (theirs !== null && overlap(slots, theirs)) await storage.data.removeGroup(other, []);
+  }
+}
+
+/**
+ * At start, before there is a replica. Deletes the files, whether they were needed or not.
+ *
+ * Only the snapshot knows its slots: the member list may be ahead of it by a split, and the log's checkpoint behind.
+ */
 export async function resumeInstallation(
-  target: InstallTarget,
+  target: InstallTarget & { readonly slotsOf: (state: PartitionState) => Replica['slots'] },
   stage: SnapshotStage,
   log: Logger,
 ): Promise<LogCheckpoint | undefined> {
@@ -85,13 +99,17 @@ export async function resumeInstallation(
   const wasCutOff = lastIndex < index && (inData === index || (inData === 0 && isCatchUp));
   let installed: LogCheckpoint | undefined;
   if (staged !== undefined && wasCutOff && stored !== undefined) {
-    const checkpoint = await installStaged(target, staged);
+    const slots = target.slotsOf(decodePartitionState(staged.header.state));
+    const checkpoint = await installStaged({ ...target, slots }, staged);
     raftLog.stageReset(group, checkpoint);
     await new Promise<void>((resolve) => {
       raftLog.flush(resolve);
     });
     installed = checkpoint;
     log.info('finished the installation of a snapshot', { group, index });
+  } else if (lastIndex === 0 && data.recovered.get(group)?.index === 0) {
+    // The replica begins anew, perhaps with fewer slots than the interrupted installation has marked.
+    await data.removeGroup(group, []);
   }
   await stage.clear();
   return installed;

@@ -14,3 +14,7 @@ export function hasSlot({ first, last }: SlotSpan, slot: Slot): boolean {
 export function hasAllSlots({ first, last }: SlotSpan): boolean {
   return first === 0 && last === SLOT_COUNT - 1;
 }
+
+export function overlap(a: SlotSpan, b: SlotSpan): boolean {
+  return a.first <= b.last && b.first <= a.last;
+}

@@ -1,0 +1,130 @@
+/** A node stops while it installs a snapshot of a partition that is split at about the same time. */
+import assert from 'node:assert/strict';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
+
+async function begin(members: readonly string[]): Promise<Scene> {
+  const values = { partitions: 1, 'log-memory-size': 64 * 1024, 'command-timeout': 1_000, 'snapshot-rate': 100_000 };
+  const scene = await Scene.start({ members, values });
+  await scene.ask('KAHUNA.CLUSTER BALANCE PAUSE');
+  await scene.ask(`MSET ${LEFT} left ${RIGHT} right`);
+  return scene;
+}
+
+/** Splits the first partition, and waits until every node knows of it. */
+async function split(scene: Scene, at: number): Promise<void> {
+  const counts = () => [...scene.nodes.values()].map(({ cluster }) => cluster.partitions().length);
+  const [before] = counts();
+  await scene.ask(`KAHUNA.CLUSTER SPLIT 1 ${at}`);
+  await scene.cluster.time.until(() => counts().every((count) => count > before));
+  await scene.cluster.time.pass(1_000);
+}
+
+/** Holds the node's installation of the first partition once its range is empty. The result stops the node there. */
+async function holdInstallation(scene: Scene, name: string): Promise<() => Promise<void>> {
+  const { data } = scene.nodes.get(name).cluster.engine.durable;
+  const beginInstall = data.beginInstall.bind(data);
+  let release = null;
+  data.beginInstall = async (group, ...others) => {
+    const install = await beginInstall(group, ...others);
+    if (group === 1) await new Promise((resolve) => (release = resolve));
+    return install;
+  };
+  await scene.cluster.time.until(() => release !== null);
+  return async () => {
+    const stopping = scene.stop(name);
+    await scene.cluster.time.pass(50);
+    release();
+    await stopping;
+  };
+}
+
+/** The node must have the keys of both partitions. */
+async function expectKeysAt(scene: Scene, name: string, groups: readonly number[]): Promise<void> {
+  const isVoter = (replica) => replica !== undefined && replica.role !== 'learner' && !replica.isQuarantined;
+  await scene.cluster.time.until(() => groups.every((group) => isVoter(scene.replicaAt(name, group))));
+  await scene.lead(name, ...groups);
+  assert.deepEqual(await scene.ask(`MGET ${LEFT} ${RIGHT}`), ['left', 'right']);
+}
+
+describe('a new replica that stops while it installs a snapshot from before a split', () => {
+  async function interrupt(scene: Scene): Promise<void> {
+    await scene.ask('KAHUNA.CLUSTER MOVE 1 FROM n3 TO n4');
+    const stop = await holdInstallation(scene, 'n4');
+    await split(scene, 8_192);
+    await stop();
+  }
+
+  for (const earlierSplits of [0, 1]) {
+    it(`finishes it with the slots that it covers, after ${earlierSplits} earlier splits`, async () => {
+      const scene = await begin([...THREE, 'n4']);
+      if (earlierSplits > 0) await split(scene, 16_383);
+      await interrupt(scene);
+      await scene.start('n4');
+      assert.equal(scene.replicaAt('n4', 1).slots.last, 16_383 - earlierSplits);
+      await expectKeysAt(scene, 'n4', [1, 2 + earlierSplits]);
+      await scene.close();
+    });
+  }
+
+  it('gets both partitions anew if its files are damaged', async () => {
+    const scene = await begin([...THREE, 'n4']);
+    // The other partition is smaller, so its snapshot arrives first.
+    for (let i = 0; i < 20; i++) await scene.ask(`SET ${LEFT}${i} ${'x'.repeat(50_000)}`);
+    await interrupt(scene);
+    const path = `${scene.cluster.settings.get('n4').values.dir}/snapshots/1/whole`;
+    await scene.cluster.finished(scene.cluster.machine('n4').disk.writeFileAtomically(path, Buffer.from('damaged')));
+    await scene.start('n4');
+    await expectKeysAt(scene, 'n4', [1, 2]);
+    await scene.close();
+  });
+});
+
+describe('a replica whose checkpoint precedes a split, and that stops while it installs a snapshot', () => {
+  let scene: Scene;
+  const checkpointAt = (name) => scene.cluster.finished(scene.nodes.get(name).cluster.engine.checkpointAll());
+
+  beforeEach(async () => {
+    scene = await begin(THREE);
+    await split(scene, 16_383);
+    await checkpointAt('n3');
+    await split(scene, 8_192);
+    scene.isolate('n3');
+    await scene.cluster.time.pass(3_000);
+    for (let i = 0; i < 100; i++) await scene.ask(`SET ${LEFT}${i % 5} ${'x'.repeat(50_000)}`);
+    // The other nodes drop these entries once they are old enough.
+    for (let round = 0; round < 4; round++) {
+      await scene.cluster.time.pass(4_000);
+      await scene.ask(`SET ${LEFT} left`);
+      for (const name of ['n1', 'n2']) await checkpointAt(name);
+    }
+  });
+
+  async function interruptAndResume(): Promise<void> {
+    const holding = holdInstallation(scene, 'n3');
+    scene.cluster.network.healAll();
+    await (await holding)();
+    await scene.start('n3');
+    assert.ok(scene.cluster.events.includes('n3 info finished the installation of a snapshot'));
+  }
+
+  it('leaves the records of the new partition alone', async () => {
+    await interruptAndResume();
+    assert.equal(scene.replicaAt('n3', 3).isQuarantined, false);
+    await expectKeysAt(scene, 'n3', [1, 3]);
+    await scene.close();
+  });
+
+  it('rebuilds the new partition if the installation has deleted its records', async () => {
+    // A damaged replica starts at its checkpoint, so it has the slots of both partitions again.
+    scene.replicaAt('n3', 1).replacement.quarantine('by the test');
+    await scene.stop('n3');
+    await scene.start('n3');
+    assert.equal(scene.replicaAt('n3', 3), undefined);
+    // Only the snapshot that Raft sends is resumed, not a copy that the replica has asked for.
+    scene.nodes.get('n3').components.quarantine.tick = () => undefined;
+    await interruptAndResume();
+    await expectKeysAt(scene, 'n3', [1, 3]);
+    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
+  });
+});
