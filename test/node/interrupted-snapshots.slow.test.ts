@@ -19,14 +19,14 @@ async function split(scene: Scene, at: number): Promise<void> {
   await scene.cluster.time.pass(1_000);
 }
 
-/** Holds the node's installation of the first partition once its range is empty. The result stops the node there. */
-async function holdInstallation(scene: Scene, name: string): Promise<() => Promise<void>> {
+/** Holds the node's installation of a partition once its range is empty. The result stops the node there. */
+async function holdInstallation(scene: Scene, name: string, held = 1): Promise<() => Promise<void>> {
   const { data } = scene.nodes.get(name).cluster.engine.durable;
   const beginInstall = data.beginInstall.bind(data);
   let release = null;
   data.beginInstall = async (group, ...others) => {
     const install = await beginInstall(group, ...others);
-    if (group === 1) await new Promise((resolve) => (release = resolve));
+    if (group === held) await new Promise((resolve) => (release = resolve));
     return install;
   };
   await scene.cluster.time.until(() => release !== null);
@@ -79,24 +79,31 @@ describe('a new replica that stops while it installs a snapshot from before a sp
   });
 });
 
+const checkpointAt = (scene: Scene, name: string) =>
+  scene.cluster.finished(scene.nodes.get(name).cluster.engine.checkpointAll());
+
+/** Cuts n3 off until the other nodes have dropped the entries that it has missed of the partition with this tag. */
+async function leaveBehind(scene: Scene, tag: string): Promise<void> {
+  scene.isolate('n3');
+  await scene.cluster.time.pass(3_000);
+  for (let i = 0; i < 100; i++) await scene.ask(`SET ${tag}${i % 5} ${'x'.repeat(50_000)}`);
+  // A log keeps its entries until they are old enough.
+  for (let round = 0; round < 4; round++) {
+    await scene.cluster.time.pass(4_000);
+    await scene.ask(`SET ${tag}0 v`);
+    for (const name of ['n1', 'n2']) await checkpointAt(scene, name);
+  }
+}
+
 describe('a replica whose checkpoint precedes a split, and that stops while it installs a snapshot', () => {
   let scene: Scene;
-  const checkpointAt = (name) => scene.cluster.finished(scene.nodes.get(name).cluster.engine.checkpointAll());
 
   beforeEach(async () => {
     scene = await begin(THREE);
     await split(scene, 16_383);
-    await checkpointAt('n3');
+    await checkpointAt(scene, 'n3');
     await split(scene, 8_192);
-    scene.isolate('n3');
-    await scene.cluster.time.pass(3_000);
-    for (let i = 0; i < 100; i++) await scene.ask(`SET ${LEFT}${i % 5} ${'x'.repeat(50_000)}`);
-    // The other nodes drop these entries once they are old enough.
-    for (let round = 0; round < 4; round++) {
-      await scene.cluster.time.pass(4_000);
-      await scene.ask(`SET ${LEFT} left`);
-      for (const name of ['n1', 'n2']) await checkpointAt(name);
-    }
+    await leaveBehind(scene, LEFT);
   });
 
   async function interruptAndResume(): Promise<void> {
@@ -124,6 +131,27 @@ describe('a replica whose checkpoint precedes a split, and that stops while it i
     scene.nodes.get('n3').components.quarantine.tick = () => undefined;
     await interruptAndResume();
     await expectKeysAt(scene, 'n3', [1, 3]);
+    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
+  });
+});
+
+describe('a split that is applied again after a power cut', () => {
+  it('does not hide that the installation of the new partition was interrupted', async () => {
+    const scene = await begin(THREE);
+    await scene.cluster.time.pass(1_000);
+    await checkpointAt(scene, 'n3');
+    await split(scene, 8_192);
+    await leaveBehind(scene, RIGHT);
+    const holding = holdInstallation(scene, 'n3', 2);
+    scene.cluster.network.healAll();
+    await (await holding)();
+    scene.cluster.machine('n3').bootId = 'next';
+    await scene.start('n3');
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
+    // Otherwise a leader that still has the whole log would send it, and the records from before would be missing.
+    assert.equal(scene.replicaAt('n3', 2).isQuarantined, true);
+    await expectKeysAt(scene, 'n3', [1, 2]);
     assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
     await scene.close();
   });

@@ -57,6 +57,8 @@ export class Machine {
   readonly name: string;
   readonly disk: MemoryDisk;
   readonly device: MemoryDevice;
+  /** If it changes, the next start replays the logs from their checkpoints, as after a power cut. */
+  bootId = 'boot';
   /** Completes an operation that syncs; null if that takes no time. */
   readonly synced: ((complete: () => void) => void) | null;
 
@@ -141,7 +143,7 @@ export class SmallCluster {
         timers: this.time,
         random: new SeededRandom((this.#options.seed ?? 1) * 1_000 + this.#bootCount),
         process: {
-          machineBootId: 'boot',
+          machineBootId: machine.bootId,
           fatal: (reason, message, cause) => this.#fatal(name, reason, message, cause),
         },
         network: this.network.host(name),

@@ -250,7 +250,7 @@ export class NodeReplicas {
       // A new group has had no leader, so there is no lease to wait for.
       usesLeases: values['read-consistency'] === 'lease' && (begun === undefined || hasLog),
     });
-    // A state without slots precedes the first split. Only a replica that has no state yet takes those of the list.
+    // A state without slots precedes the first split. Only a replica without a state uses the member list.
     const firstSpan = hasLog || installed !== undefined ? topology.firstSpan(group) : undefined;
     const slots = { ...(stored.applied.state.slots ?? firstSpan ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);

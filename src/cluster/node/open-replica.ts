@@ -122,8 +122,10 @@ function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGro
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
   // Only a snapshot moves the checkpoint past that of the split partition, and replaying that partition has now
   // restored older records.
-  const isOverwritten = applied.index > SPLIT_OFF_AT.index && options.hasOthers;
-  const damage = isOverwritten ? 'a replay of its split has overwritten its snapshot' : null;
+  const isOverwritten = applied.index > SPLIT_OFF_AT.index;
+  const isEmptied = options.data.recovered.get(options.group)?.index === 0;
+  const isDamaged = (isOverwritten || isEmptied) && options.hasOthers;
+  const damage = isDamaged ? 'its split was applied again after a snapshot had begun to replace its data' : null;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
 }
 

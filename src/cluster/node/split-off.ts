@@ -47,9 +47,11 @@ export class SplitOff {
     }
     await history.holds(group, first.holds.floor);
     const change = carriedAnswersRecord(group, handed.answers, first.lastTimestamp);
-    await new Promise<void>((resolve) => {
-      data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
-    });
+    // An interrupted installation has deleted the records. A new state would hide that from this and the next start.
+    if (data.recovered.get(group)?.index !== 0)
+      await new Promise<void>((resolve) => {
+        data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
+      });
     this.#begun.set(group, { log, timesBefore: [replica.time], generations: handed.generations });
     return true;
   }

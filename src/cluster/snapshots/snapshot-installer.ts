@@ -271,11 +271,13 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   /**
-   * The groups that have no staged files, so that `resume` has nothing to do for them. Asks the disk about all at once.
+   * The groups for which `resume` has nothing to do, because they have neither staged files nor an interrupted
+   * installation. Asks the disk about all at once.
    */
   async withoutFiles(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
     const areEmpty = await Promise.all(groups.map((group) => this.#stage(group).isEmpty()));
-    return groups.filter((_, i) => areEmpty[i] === true);
+    const { recovered } = this.#options.engine.durable.data;
+    return groups.filter((group, i) => areEmpty[i] === true && recovered.get(group)?.index !== 0);
   }
 
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */

@@ -64,9 +64,9 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
 }
 
 /**
- * A replica that has started from a checkpoint before a split has the slots of later groups, which wait to be opened.
- * The installation deletes their records, so the store must no longer report their state, even after a crash. They then
- * open in quarantine.
+ * A replica that has started from a checkpoint before a split has the slots of the groups that were split off since.
+ * These have higher numbers, and wait to be opened. The installation deletes their records, so the store must no longer
+ * report their state, even after a crash. They then open in quarantine.
  */
 async function forgetWaitingGroups({ group, slots, storage }: InstallTarget): Promise<void> {
   for (const [other, { checkpoint }] of [...storage.raftLog.recovered]) {
@@ -108,7 +108,8 @@ export async function resumeInstallation(
     installed = checkpoint;
     log.info('finished the installation of a snapshot', { group, index });
   } else if (lastIndex === 0 && data.recovered.get(group)?.index === 0) {
-    // The replica begins anew, perhaps with fewer slots than the interrupted installation has marked.
+    // Drops the mark of the interrupted installation. The replica starts empty, perhaps with fewer slots, and the mark
+    // would then overlap another group.
     await data.removeGroup(group, []);
   }
   await stage.clear();
