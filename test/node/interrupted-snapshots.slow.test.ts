@@ -1,5 +1,6 @@
 /** A node stops while it installs a snapshot of a partition that is split at about the same time. */
 import assert from 'node:assert/strict';
+import { OK } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 async function begin(members: readonly string[]): Promise<Scene> {
@@ -153,6 +154,49 @@ describe('a split that is applied again after a power cut', () => {
     assert.equal(scene.replicaAt('n3', 2).isQuarantined, true);
     await expectKeysAt(scene, 'n3', [1, 2]);
     assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
+  });
+});
+
+describe('a node that gets past a split by a snapshot', () => {
+  /** The leader has not noticed yet that n3 is gone. */
+  async function missSplit(members = THREE): Promise<Scene> {
+    const scene = await begin(members);
+    await scene.lead('n1', 0, 1);
+    scene.isolate('n3');
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1 8192'), OK);
+    await leaveBehind(scene, LEFT);
+    assert.equal(scene.replicaAt('n3', 2), undefined);
+    return scene;
+  }
+
+  for (const isInterrupted of [false, true]) {
+    it(`stands in for a lost disk in the new partition${isInterrupted ? ', after a restart too' : ''}`, async () => {
+      const scene = await missSplit();
+      await scene.stop('n2');
+      scene.cluster.wipe('n2');
+      await scene.start('n2');
+      const holding = isInterrupted ? holdInstallation(scene, 'n3') : null;
+      scene.cluster.network.healAll();
+      if (holding !== null) {
+        await (await holding)();
+        await scene.start('n3');
+      }
+      await expectKeysAt(scene, 'n3', [1, 2]);
+      await expectKeysAt(scene, 'n2', [1, 2]);
+      await scene.close();
+    });
+  }
+
+  it('has no vote there when it gets that partition for the second time', async () => {
+    const scene = await missSplit([...THREE, 'n4']);
+    await scene.heal();
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    await scene.ask('KAHUNA.CLUSTER MOVE 2 FROM n3 TO n4');
+    await scene.untilLogged('n3 info removed a replica that has moved away');
+    await scene.ask('KAHUNA.CLUSTER MOVE 2 FROM n4 TO n3');
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
+    assert.equal(scene.replicaAt('n3', 2).core.isAmnesiac, true);
     await scene.close();
   });
 });

@@ -5,6 +5,7 @@ import type { EphemeralView } from '../../commands/framework/view.ts';
 import { WrongPartition } from '../../partition/evaluate/evaluation-interrupts.ts';
 import { LOG_FILES_PER_MEMORY } from '../../partition/limits.ts';
 import { IndexedNames } from '../../partition/records/indexed-names.ts';
+import { decodePartitionState } from '../../partition/records/partition-state.ts';
 import { RecordReader } from '../../partition/records/record-reader.ts';
 import { Scanner } from '../../partition/records/scanner.ts';
 import { hasSlot, overlap, type SlotSpan } from '../../partition/records/slot-spans.ts';
@@ -20,6 +21,7 @@ import { inflightBytesTo } from './inflight-bytes.ts';
 import type { InheritedState } from './inherited-state.ts';
 import { isFrozen, type LocalPlacement, localPlacements } from './local-placements.ts';
 import { MergeIn, type MergeInEvents } from './merge-in.ts';
+import { MissedSplits } from './missed-splits.ts';
 import type { ClusterNodeOptions, ReplicaComponents } from './node-options.ts';
 import { hasTakenPart, openGroup } from './open-replica.ts';
 import { electionTicksOf } from './raft-ticks.ts';
@@ -52,6 +54,7 @@ interface Opening {
 export class NodeReplicas {
   readonly splitOff: SplitOff;
   readonly mergeIn: MergeIn;
+  readonly missedSplits = new MissedSplits();
   readonly #options: ClusterNodeOptions;
   /** The setting `command-timeout` at the start of the node. */
   readonly #startingTimeoutMs: number;
@@ -105,11 +108,22 @@ export class NodeReplicas {
         : await snapshotInstaller.resume(placement.id, placement.slots);
       // The installation has replaced the damaged data.
       if (installed !== undefined) quarantine.end(placement.id);
-      engine.add(
-        this.#open(placement, { installed, firstTimeout: areMany ? this.#firstTimeoutOf(placement) : undefined }),
-      );
+      const formerSlots = installed === undefined ? undefined : this.#slotsAtCheckpoint(placement.id);
+      const firstTimeout = areMany ? this.#firstTimeoutOf(placement) : undefined;
+      const replica = this.#open(placement, { installed, firstTimeout });
+      if (formerSlots !== undefined) this.missedSplits.slotsGivenUp(replica, formerSlots.last);
+      engine.add(replica);
     }
     this.#mayReleaseLog();
+  }
+
+  /** As the log was found at the start. Undefined for a newer group that had received nothing. */
+  #slotsAtCheckpoint(group: GroupId): SlotSpan | undefined {
+    const { raftLog, topology } = this.#options;
+    const checkpoint = raftLog.recovered.get(group)?.checkpoint;
+    const slots =
+      checkpoint === undefined || checkpoint.index === 0 ? null : decodePartitionState(checkpoint.state).slots;
+    return slots ?? topology.firstSpan(group);
   }
 
   /**
@@ -144,6 +158,12 @@ export class NodeReplicas {
       engine.wake(replica);
     }
     this.#mayReleaseLog();
+  }
+
+  /** See ReplicaHost.slotsChanged. */
+  slotsChanged(replica: Replica, formerLast: Slot): void {
+    this.missedSplits.slotsGivenUp(replica, formerLast);
+    this.openNew();
   }
 
   /** The member list has changed, or its file has the change. */
@@ -236,6 +256,7 @@ export class NodeReplicas {
       node,
       voters: topology.firstVoters(group),
       mayBeFirst: topology.isFirst && !isLate,
+      isNewHere: this.missedSplits.includes(group, placed),
       hasOthers,
       raftLog,
       data,

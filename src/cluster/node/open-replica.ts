@@ -53,6 +53,8 @@ export interface OpenGroupOptions {
    * voters may be long gone.
    */
   readonly mayBeFirst: boolean;
+  /** True if this node has never taken part in the group, provided that it has no log of it (missed-splits.ts). */
+  readonly isNewHere: boolean;
   /** Other nodes have replicas, from which this one can be rebuilt. */
   readonly hasOthers: boolean;
   readonly raftLog: RaftLog;
@@ -208,7 +210,7 @@ function makeCore(
     ...(options.usesLeases ? { voteDelayTicks: options.electionTicks } : {}),
   };
   const confState: ConfState = from.applied.state.confState;
-  const hardState = from.stored?.hardState ?? emptyHardState(confState);
+  const hardState = from.stored?.hardState ?? emptyHardState(confState, options.isNewHere);
   return new RaftCore(config, {
     hardState: { ...hardState, commit: Math.max(hardState.commit, from.applied.index) },
     snapshot: { ...from.base, confState },
@@ -217,9 +219,9 @@ function makeCore(
   });
 }
 
-/** A replica without a log may have lost it, unless it is the only one (raft/amnesia.ts). */
-function emptyHardState({ voters }: ConfState): HardState {
-  return { term: 0, vote: voters.length === 1 ? 0 : FORGOTTEN, commit: 0 };
+/** A replica without a log may have lost it, unless it is the only one or is known to be new (raft/amnesia.ts). */
+function emptyHardState({ voters }: ConfState, isNewHere: boolean): HardState {
+  return { term: 0, vote: isNewHere || voters.length === 1 ? 0 : FORGOTTEN, commit: 0 };
 }
 
 function damaged(options: OpenGroupOptions, what: string): never {

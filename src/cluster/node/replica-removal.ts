@@ -38,6 +38,7 @@ export interface RemovalEvents {
   abandonWithin(slots: SlotSpan): readonly GroupId[];
   /** The records of a partition that was merged stay, as those of the new group. */
   readonly mergeIn: { absorbs(group: GroupId): boolean };
+  readonly missedSplits: { forget(): void };
   /** The slots are free for other replicas. */
   openNew(): void;
 }
@@ -136,6 +137,7 @@ export class ReplicaRemoval {
     if (!this.#mayGo(replica)) return;
     const slots = { ...replica.slots };
     this.slots = slots;
+    this.#events.missedSplits.forget();
     await engine.remove(replica);
     const removal: Removal = { groups: [...new Set([replica.group, ...this.#events.abandonWithin(slots)])], slots };
     await this.#options.platform.disk.writeFileAtomically(this.#path, Buffer.from(JSON.stringify(removal)));

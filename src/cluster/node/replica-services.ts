@@ -96,7 +96,7 @@ export function createReplicaHost(
       if (hasLed) services.splits.completed(group);
     },
     hasFrozen: () => services.replicas().mergeIn.look(),
-    slotsChanged: () => services.replicas().openNew(),
+    slotsChanged: (replica, formerLast) => services.replicas().slotsChanged(replica, formerLast),
     transactionOpened: () => services.transactions.abandoned.mayBeOpen(),
   };
 }

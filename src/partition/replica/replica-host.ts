@@ -113,8 +113,8 @@ export interface ReplicaHost<Replica> extends NodeServices {
   hasSplit(replica: Replica, split: Split, hasLed: boolean): void;
   /** An entry was applied that freezes a partition for a merge. */
   hasFrozen(): void;
-  /** A replica has given up slots. */
-  slotsChanged(): void;
+  /** The replica has given up slots, up to `formerLast`. */
+  slotsChanged(replica: Replica, formerLast: Slot): void;
 }
 
 export interface ReplicaOptions extends LeaseOptions {

@@ -435,7 +435,8 @@ export class Replica {
   #followSlots(): void {
     const { slots } = this.applier.state;
     if (slots === null || slots.last === this.slots.last) return;
+    const formerLast = this.slots.last;
     this.#options.slots.last = slots.last;
-    this.#host.slotsChanged();
+    this.#host.slotsChanged(this, formerLast);
   }
 }

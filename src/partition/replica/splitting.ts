@@ -93,7 +93,7 @@ export async function splitPartition(
 
 /**
  * The new group begins with the same voters, and needs a majority of them for its first election. One that leaves the
- * partition, or gets past the split by a snapshot, has no vote there.
+ * partition has no vote there, and one that gets past the split by a snapshot can vote only after the installation.
  */
 export function areVotersReady({ core, members }: Replica): boolean {
   const voters = core.followers().filter(({ id }) => core.confState.voters.includes(id));
