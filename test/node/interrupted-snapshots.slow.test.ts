@@ -188,6 +188,21 @@ describe('a node that gets past a split by a snapshot', () => {
     });
   }
 
+  it('keeps its vote there over a restart, although it has heard of no leader', async () => {
+    const scene = await missSplit();
+    scene.cluster.network.healAll();
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
+    scene.isolate('n3');
+    await scene.cluster.time.pass(100);
+    assert.equal(scene.replicaAt('n3', 2).core.term, 0);
+    await scene.stop('n3');
+    await scene.start('n3');
+    assert.equal(scene.replicaAt('n3', 2).core.isAmnesiac, false);
+    await scene.heal();
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    await scene.close();
+  });
+
   it('has no vote there when it gets that partition for the second time', async () => {
     const scene = await missSplit([...THREE, 'n4']);
     await scene.heal();

@@ -8,8 +8,8 @@
  * Idea. A replica that has a vote has applied every split that was committed before the node opened it without
  * a log. So no newer group within its slots has ever had a replica here, unless that group's log is on the disk.
  *
- * Invariant. A group is reported only if this node has never taken part in it. Forgetting is always safe, so nothing is
- * stored on the disk.
+ * Invariant. A group is reported only if this node has never taken part in it. Forgetting is safe, so the slots are
+ * kept only in memory; the group's own log records its vote once it is open.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';

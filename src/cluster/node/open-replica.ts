@@ -93,6 +93,8 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
     if (inData !== undefined && inData.index > 0) {
       damaged(options, 'the data directory holds its state, but its log is gone');
     }
+    // The next start could not tell that the replica has a vote.
+    if (options.isNewHere) raftLog.stageHardState(group, emptyHardState(first.confState, true));
     const applied = { index: 0, term: 0, state: first };
     const core = makeCore(options, { applied, base: { index: 0, term: 0 }, entries: [], stored: undefined });
     return { applied, checkpoint: { index: 0, term: 0 }, core, earlier: [], damage: options.quarantine };
