@@ -27,7 +27,9 @@ async function checkNode(world: World, machine: SimMachine): Promise<void> {
   const resting = [...storage.replicas.values()].filter(
     ({ applier, core, isQuarantined }) => !isQuarantined && applier.index === core.lastIndex,
   );
-  const checks = resting.map(async ({ slots }) => {
+  const checks = resting.map(async (replica) => {
+    // A split may take slots from the replica during the check.
+    const slots = { ...replica.slots };
     const versions = keys
       .filter((key) => slotOfRecord(key) >= slots.first && slotOfRecord(key) <= slots.last)
       .flatMap(versionIn)
