@@ -1,5 +1,7 @@
 /** A node stops while it installs a snapshot of a partition that is split at about the same time. */
 import assert from 'node:assert/strict';
+import { tagOfSlot } from '../../src/base/slots.ts';
+import { Replica } from '../../src/partition/replica/replica.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
@@ -138,6 +140,94 @@ describe('a replica whose checkpoint precedes a split, and that stops while it i
 });
 
 describe('a split that is applied again after a power cut', () => {
+  const { step } = Replica.prototype;
+
+  /** The replicas of these groups at n3 get no Raft messages, even those that are opened later. */
+  function deafen(...groups: readonly number[]): void {
+    Replica.prototype.step = function (message) {
+      if (this.node !== 3 || !groups.includes(this.group)) step.call(this, message);
+    };
+  }
+
+  afterEach(() => {
+    Replica.prototype.step = step;
+  });
+
+  async function cutPower(scene: Scene): Promise<void> {
+    await scene.stop('n3');
+    scene.cluster.machine('n3').bootId = 'next';
+    await scene.start('n3');
+  }
+
+  it('gives no vote in a later partition, in which the node had one before it lost its disk', async () => {
+    const scene = await begin(THREE);
+    await split(scene, 8_192);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 2 12000'), OK);
+    await scene.cluster.time.pass(1_000);
+    await scene.lead('n1', 0, 1, 2, 3);
+    await leaveBehind(scene, `{${tagOfSlot(9_000)}}`);
+    await scene.stop('n3');
+    scene.cluster.wipe('n3');
+    scene.cluster.network.healAll();
+    deafen(0, 2);
+    await scene.start('n3');
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 1)?.core.isAmnesiac === false);
+    await scene.cluster.time.pass(100);
+    await cutPower(scene);
+    deafen(3);
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 3) !== undefined);
+    assert.equal(scene.replicaAt('n3', 3).core.isAmnesiac, true);
+    deafen();
+    await expectKeysAt(scene, 'n3', [1, 2, 3]);
+    await scene.close();
+  });
+
+  /** n3 is about to ask for a copy of partition 1, which has been split since its data was damaged. */
+  async function damageBeforeSplit(): Promise<Scene> {
+    const scene = await begin(THREE);
+    await scene.lead('n1', 0, 1);
+    await checkpointAt(scene, 'n3');
+    const { quarantine } = scene.nodes.get('n3').components;
+    quarantine.tick = () => undefined;
+    scene.replicaAt('n3', 1).replacement.quarantine('by the test');
+    await split(scene, 8_192);
+    delete quarantine.tick;
+    return scene;
+  }
+
+  it('is not one that a copy for damaged data has passed', async () => {
+    const scene = await damageBeforeSplit();
+    deafen(2);
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
+    await scene.cluster.time.pass(5);
+    await cutPower(scene);
+    deafen();
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
+  });
+
+  it('is not one that such a copy has passed while the log was slow', async () => {
+    const scene = await damageBeforeSplit();
+    const { raftLog } = scene.nodes.get('n3').cluster.engine.durable;
+    const replica = scene.replicaAt('n3', 1);
+    const before = replica.window.checkpointIndex;
+    const flush = raftLog.flush.bind(raftLog);
+    let release = null;
+    raftLog.flush = (done) => {
+      const isHeld = release === null && replica.window.checkpointIndex > before;
+      flush(isHeld ? () => (release = done) : done);
+      if (isHeld) raftLog.flush = flush;
+    };
+    await scene.cluster.time.until(() => release !== null);
+    // Until the checkpoint is durable, only the quarantine prevents the replay.
+    assert.equal(replica.isQuarantined, true);
+    release();
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+    await scene.close();
+  });
+
   it('does not hide that the installation of the new partition was interrupted', async () => {
     const scene = await begin(THREE);
     await scene.cluster.time.pass(1_000);
@@ -171,7 +261,7 @@ describe('a node that gets past a split by a snapshot', () => {
   }
 
   for (const isInterrupted of [false, true]) {
-    it(`stands in for a lost disk in the new partition${isInterrupted ? ', after a restart too' : ''}`, async () => {
+    it(`votes in the new partition after another node's disk loss${isInterrupted ? ' and a restart' : ''}`, async () => {
       const scene = await missSplit();
       await scene.stop('n2');
       scene.cluster.wipe('n2');

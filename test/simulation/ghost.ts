@@ -5,7 +5,8 @@
  * Rules: there is one leader per term; a new leader holds all entries committed in earlier terms; the entry committed
  * at an index is the same everywhere and never changes; commit and applied indices of a running node never fall; a node
  * never starts in a term below one that it led; equal applied indices have equal state hashes; the log contains the
- * answer to a request only once; no voter deletes an entry or a vote with its replica, unless the partition was merged.
+ * answer to a request only once; no voter deletes an entry or a vote with its replica, unless the partition was merged;
+ * a node that has lost its disks opens no replica with a vote that lacks the entries committed before the loss.
  */
 import { crc32 } from '../../src/base/checksum.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
@@ -30,6 +31,8 @@ interface GhostGroup {
   readonly leaders: Map<number, string>;
   /** The last term that each node led: whatever happens to the node, its term never falls below that. */
   readonly ledTerms: Map<string, number>;
+  /** The commit index when each node last lost its disks. */
+  readonly lostAt: Map<string, number>;
   /** Index of the entry with a request's answer. */
   readonly answered: Map<string, number>;
   commitIndex: number;
@@ -82,7 +85,10 @@ export class Ghost {
 
   /** The node has lost its disks, so it may have forgotten its terms. */
   forget(node: string): void {
-    for (const group of this.#groups.values()) group.ledTerms.delete(node);
+    for (const group of this.#groups.values()) {
+      group.ledTerms.delete(node);
+      group.lostAt.set(node, group.commitIndex);
+    }
   }
 
   commitIndex(group: number): number {
@@ -93,6 +99,9 @@ export class Ghost {
     const { core, group } = replica;
     const led = this.#group(group).ledTerms.get(node) ?? 0;
     if (core.term < led) this.#violation(`${node}, group ${group}: starts in term ${core.term}, but has led ${led}`);
+    const lostAt = this.#group(group).lostAt.get(node) ?? 0;
+    if (!core.isAmnesiac && core.lastIndex < lostAt)
+      this.#violation(`${node}, group ${group}: has a vote, but has lost the entries up to ${lostAt}`);
     return { replica, ledTerm: 0, term: 0, commitIndex: core.firstIndex - 1, appliedIndex: 0 };
   }
 
@@ -193,6 +202,7 @@ export class Ghost {
         hashes: new Map(),
         leaders: new Map(),
         ledTerms: new Map(),
+        lostAt: new Map(),
         answered: new Map(),
         commitIndex: 0,
         conf: BLANK_CONF,

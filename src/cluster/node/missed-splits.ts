@@ -3,10 +3,11 @@
  *
  * Problem. A replica that gets past a split by a snapshot does not create the new group (split-off.ts), so the node
  * opens that group without a log. Such a replica normally has no vote, because the node may have lost an earlier one
- * (raft/amnesia.ts). If another node then loses its disk, the group has no majority, although nothing was lost.
+ * (raft/amnesia.ts). If another node then loses its disk, the group has no majority, although no entry was lost.
  *
- * Idea. A replica that has a vote has applied every split that was committed before the node opened it without
- * a log. So no newer group within its slots has ever had a replica here, unless that group's log is on the disk.
+ * Idea. After a loss, a replica regains its vote only when it has passed every split that was committed before. It goes
+ * back behind a split only if the log of the new group is on the disk. So if a replica with a vote gives up slots in
+ * which no newer group has a log here, this node has never taken part in a group that got them.
  *
  * Invariant. A group is reported only if this node has never taken part in it. Forgetting is safe, so the slots are
  * kept only in memory; the group's own log records its vote once it is open.
@@ -16,21 +17,31 @@ import type { SlotSpan } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 
 export class MissedSplits {
-  #given: { readonly parent: GroupId; readonly slots: SlotSpan }[] = [];
+  readonly #groupsWithLog: (slots: SlotSpan) => readonly GroupId[];
+  #missed: { readonly parent: GroupId; readonly slots: SlotSpan }[] = [];
 
-  /** The replica had the slots up to `formerLast`. */
+  /** `groupsWithLog`: the groups in these slots that have a log on this node and wait to be opened. */
+  constructor(groupsWithLog: (slots: SlotSpan) => readonly GroupId[]) {
+    this.#groupsWithLog = groupsWithLog;
+  }
+
+  /** `formerLast` was the replica's last slot before. */
   slotsGivenUp({ group, slots, core }: Pick<Replica, 'group' | 'slots' | 'core'>, formerLast: SlotSpan['last']): void {
     if (core.isAmnesiac || formerLast <= slots.last) return;
-    this.#given.push({ parent: group, slots: { first: slots.last + 1, last: formerLast } });
+    const given = { first: slots.last + 1, last: formerLast };
+    if (this.#groupsWithLog(given).every((other) => other <= group)) this.#missed.push({ parent: group, slots: given });
   }
 
   /** For a group without a log on this node: true if it never had one. */
   includes(group: GroupId, { first, last }: SlotSpan): boolean {
-    return this.#given.some(({ parent, slots }) => parent < group && slots.first <= first && last <= slots.last);
+    return this.#missed.some(({ parent, slots }) => parent < group && slots.first <= first && last <= slots.last);
   }
 
-  /** A log is about to be deleted, so the lack of one no longer proves anything. */
+  /**
+   * Called before a replica is removed, because the lack of a log then proves nothing. A merge deletes logs too, but
+   * their groups never return.
+   */
   forget(): void {
-    this.#given = [];
+    this.#missed = [];
   }
 }

@@ -54,7 +54,7 @@ interface Opening {
 export class NodeReplicas {
   readonly splitOff: SplitOff;
   readonly mergeIn: MergeIn;
-  readonly missedSplits = new MissedSplits();
+  readonly missedSplits = new MissedSplits((slots) => this.#groupsWithLog(slots));
   readonly #options: ClusterNodeOptions;
   /** The setting `command-timeout` at the start of the node. */
   readonly #startingTimeoutMs: number;
@@ -117,7 +117,7 @@ export class NodeReplicas {
     this.#mayReleaseLog();
   }
 
-  /** As the log was found at the start. Undefined for a newer group that had received nothing. */
+  /** Reads the log as it was at the start. Undefined if a split or a merge has made the group, and it was empty. */
   #slotsAtCheckpoint(group: GroupId): SlotSpan | undefined {
     const { raftLog, topology } = this.#options;
     const checkpoint = raftLog.recovered.get(group)?.checkpoint;
@@ -208,10 +208,17 @@ export class NodeReplicas {
   }
 
   abandonWithin(slots: SlotSpan): readonly GroupId[] {
-    const within = this.#placements()
+    const groups = this.#groupsWithLog(slots);
+    for (const group of groups) this.#begun.delete(group);
+    return groups;
+  }
+
+  /** Those in these slots whose log was found at the start, or that have begun and are not open yet. */
+  #groupsWithLog(slots: SlotSpan): readonly GroupId[] {
+    return this.#placements()
       .filter((placement) => overlap(placement.slots, slots))
-      .map(({ id }) => id);
-    return within.filter((id) => this.#begun.delete(id) || this.#options.raftLog.recovered.has(id));
+      .map(({ id }) => id)
+      .filter((id) => this.#begun.has(id) || this.#options.raftLog.recovered.has(id));
   }
 
   #placements(): readonly LocalPlacement[] {
@@ -256,7 +263,7 @@ export class NodeReplicas {
       node,
       voters: topology.firstVoters(group),
       mayBeFirst: topology.isFirst && !isLate,
-      isNewHere: this.missedSplits.includes(group, placed),
+      hasMissedSplit: this.missedSplits.includes(group, placed),
       hasOthers,
       raftLog,
       data,

@@ -23,6 +23,7 @@ import {
   type HardState,
   type RaftConfig,
 } from '../../raft/types.ts';
+import { wasInstalling } from '../../storage/data/install.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, LogEntry, RaftLog, RecoveredGroup } from '../../storage/log/types.ts';
 import { idleHeartbeatTicksOf } from './raft-ticks.ts';
@@ -53,8 +54,8 @@ export interface OpenGroupOptions {
    * voters may be long gone.
    */
   readonly mayBeFirst: boolean;
-  /** True if this node has never taken part in the group, provided that it has no log of it (missed-splits.ts). */
-  readonly isNewHere: boolean;
+  /** If true, the lack of a log means that this node has never taken part in the group (missed-splits.ts). */
+  readonly hasMissedSplit: boolean;
   /** Other nodes have replicas, from which this one can be rebuilt. */
   readonly hasOthers: boolean;
   readonly raftLog: RaftLog;
@@ -93,8 +94,8 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
     if (inData !== undefined && inData.index > 0) {
       damaged(options, 'the data directory holds its state, but its log is gone');
     }
-    // The next start could not tell that the replica has a vote.
-    if (options.isNewHere) raftLog.stageHardState(group, emptyHardState(first.confState, true));
+    // Without this, the next start would open the replica without a vote.
+    if (options.hasMissedSplit) raftLog.stageHardState(group, emptyHardState(first.confState, true));
     const applied = { index: 0, term: 0, state: first };
     const core = makeCore(options, { applied, base: { index: 0, term: 0 }, entries: [], stored: undefined });
     return { applied, checkpoint: { index: 0, term: 0 }, core, earlier: [], damage: options.quarantine };
@@ -115,7 +116,7 @@ export function openGroup(options: OpenGroupOptions): StoredGroup {
   return { applied, checkpoint: stored.checkpoint, core, earlier, damage };
 }
 
-/** False if the log holds no more than the term of a leader that was about to send a snapshot. */
+/** False if the replica has no vote, and its log holds at most the term of a leader that was about to send a copy. */
 export function hasTakenPart(stored: RecoveredGroup | undefined): boolean {
   if (stored === undefined) return false;
   return stored.hardState.vote !== FORGOTTEN || stored.entries.length > 0 || stored.checkpoint.index > 0;
@@ -127,7 +128,7 @@ function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGro
   // Only a snapshot moves the checkpoint past that of the split partition, and replaying that partition has now
   // restored older records.
   const isOverwritten = applied.index > SPLIT_OFF_AT.index;
-  const isEmptied = options.data.recovered.get(options.group)?.index === 0;
+  const isEmptied = wasInstalling(options.data, options.group);
   const isDamaged = (isOverwritten || isEmptied) && options.hasOthers;
   const damage = isDamaged ? 'its split was applied again after a snapshot had begun to replace its data' : null;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
@@ -212,7 +213,7 @@ function makeCore(
     ...(options.usesLeases ? { voteDelayTicks: options.electionTicks } : {}),
   };
   const confState: ConfState = from.applied.state.confState;
-  const hardState = from.stored?.hardState ?? emptyHardState(confState, options.isNewHere);
+  const hardState = from.stored?.hardState ?? emptyHardState(confState, options.hasMissedSplit);
   return new RaftCore(config, {
     hardState: { ...hardState, commit: Math.max(hardState.commit, from.applied.index) },
     snapshot: { ...from.base, confState },
@@ -222,8 +223,8 @@ function makeCore(
 }
 
 /** A replica without a log may have lost it, unless it is the only one or is known to be new (raft/amnesia.ts). */
-function emptyHardState({ voters }: ConfState, isNewHere: boolean): HardState {
-  return { term: 0, vote: isNewHere || voters.length === 1 ? 0 : FORGOTTEN, commit: 0 };
+function emptyHardState({ voters }: ConfState, hasMissedSplit: boolean): HardState {
+  return { term: 0, vote: hasMissedSplit || voters.length === 1 ? 0 : FORGOTTEN, commit: 0 };
 }
 
 function damaged(options: OpenGroupOptions, what: string): never {

@@ -15,6 +15,7 @@ import { encodePartitionState } from '../../partition/records/partition-state.ts
 import { SPLIT_OFF_AT, type SplitEntry } from '../../partition/records/splits.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
+import { wasInstalling } from '../../storage/data/install.ts';
 import { logBeginningAt } from '../../storage/log/types.ts';
 import { answersToHandOn, type InheritedState } from './inherited-state.ts';
 
@@ -48,7 +49,7 @@ export class SplitOff {
     await history.holds(group, first.holds.floor);
     const change = carriedAnswersRecord(group, handed.answers, first.lastTimestamp);
     // An interrupted installation has deleted the records. A new state would hide that from this and the next start.
-    if (data.recovered.get(group)?.index !== 0)
+    if (!wasInstalling(data, group))
       await new Promise<void>((resolve) => {
         data.apply(group, [change], { ...SPLIT_OFF_AT, state }, resolve);
       });

@@ -16,6 +16,7 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Message } from '../../raft/types.ts';
+import { wasInstalling } from '../../storage/data/install.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
@@ -200,7 +201,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     this.#installing.add(group);
     try {
       const installed = await this.#waitedFor(
-        this.#replaceData(replica, (at, state) => replica.replacement.rebuildFrom(at, state)),
+        this.#replaceData(replica, (at, state, done) => replica.replacement.rebuildFrom(at, state, done)),
       );
       this.#options.log.info('rebuilt a replica from a copy', { group, from: message.from, index: installed.index });
       return true;
@@ -245,9 +246,8 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   async #install(replica: Replica): Promise<void> {
-    const { index } = await this.#replaceData(
-      replica,
-      (at, state) => new Promise<void>((resolve) => replica.replacement.installed(at, state, resolve)),
+    const { index } = await this.#replaceData(replica, (at, state, done) =>
+      replica.replacement.installed(at, state, done),
     );
     this.#options.log.info('installed a snapshot', { group: replica.group, index });
   }
@@ -255,7 +255,7 @@ export class SnapshotInstaller implements SnapshotDestination {
   /** The files are deleted only after `continueFrom` has let the replica go on from its new data. */
   async #replaceData(
     replica: Replica,
-    continueFrom: (at: LogCheckpoint, state: PartitionState) => Promise<void> | void,
+    continueFrom: (at: LogCheckpoint, state: PartitionState, done: () => void) => void,
   ): Promise<LogCheckpoint> {
     const storage = this.#options.engine.storageOf(replica);
     const stage = this.#stage(replica.group, storage);
@@ -265,7 +265,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     await replica.applier.suspend();
     const checkpoint = await installStaged(this.#targetOf(replica, storage), staged);
     this.chunksLeft.delete(replica.group);
-    await continueFrom(checkpoint, decodePartitionState(checkpoint.state));
+    await new Promise<void>((resolve) => continueFrom(checkpoint, decodePartitionState(checkpoint.state), resolve));
     await stage.discard();
     return checkpoint;
   }
@@ -276,8 +276,8 @@ export class SnapshotInstaller implements SnapshotDestination {
    */
   async withoutFiles(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
     const areEmpty = await Promise.all(groups.map((group) => this.#stage(group).isEmpty()));
-    const { recovered } = this.#options.engine.durable.data;
-    return groups.filter((group, i) => areEmpty[i] === true && recovered.get(group)?.index !== 0);
+    const { data } = this.#options.engine.durable;
+    return groups.filter((group, i) => areEmpty[i] === true && !wasInstalling(data, group));
   }
 
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */

@@ -14,6 +14,7 @@ import { overlap } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
+import { wasInstalling } from '../../storage/data/install.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import { bytesOf, SNAPSHOT_PURPOSES } from './snapshot-format.ts';
 import type { SnapshotStage, StagedSnapshot } from './snapshot-stage.ts';
@@ -107,7 +108,7 @@ export async function resumeInstallation(
     });
     installed = checkpoint;
     log.info('finished the installation of a snapshot', { group, index });
-  } else if (lastIndex === 0 && data.recovered.get(group)?.index === 0) {
+  } else if (lastIndex === 0 && wasInstalling(data, group)) {
     // Drops the mark of the interrupted installation. The replica starts empty, perhaps with fewer slots, and the mark
     // would then overlap another group.
     await data.removeGroup(group, []);

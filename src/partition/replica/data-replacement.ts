@@ -115,20 +115,27 @@ export class DataReplacement {
     return this.#parts.core.termAt(at.index) === at.term ? 'now' : 'no';
   }
 
-  /** The copy is in the data store, durably: applies the log from there on. */
-  rebuildFrom(installed: LogCheckpoint, state: PartitionState): void {
+  /**
+   * The copy is in the data store, durably: makes it the checkpoint, then applies the log from there on. Replay from an
+   * older checkpoint could apply a split whose records the installation has deleted.
+   */
+  rebuildFrom(installed: LogCheckpoint, state: PartitionState, done: () => void): void {
     assert(this.canRebuildFrom(installed) === 'now', 'what was installed fits the log');
     const { core, applier, commits, window, time } = this.#parts;
-    window.carried();
-    time.logged(state.timeMs);
-    applier.resume(installed.index, installed.term, state);
-    this.#parts.replaced();
-    // Entries that were handed out meanwhile and are part of the copy count as applied.
-    if (installed.index > core.appliedIndex) core.applied(installed.index);
-    for (const entry of commits.unapplied(commits.enqueuedIndex)) applier.enqueue(entry);
-    this.#endQuarantine();
-    this.#parts.appliedMore();
-    this.#parts.wake();
+    window.checkpointed(installed);
+    this.#parts.flushed(() => {
+      window.carried();
+      time.logged(state.timeMs);
+      applier.resume(installed.index, installed.term, state);
+      this.#parts.replaced();
+      // Entries that were handed out meanwhile and are part of the copy count as applied.
+      if (installed.index > core.appliedIndex) core.applied(installed.index);
+      for (const entry of commits.unapplied(commits.enqueuedIndex)) applier.enqueue(entry);
+      this.#endQuarantine();
+      this.#parts.appliedMore();
+      this.#parts.wake();
+      done();
+    });
   }
 
   /** A snapshot has replaced the data: resets the log, then informs the core. */

@@ -113,7 +113,7 @@ export interface ReplicaHost<Replica> extends NodeServices {
   hasSplit(replica: Replica, split: Split, hasLed: boolean): void;
   /** An entry was applied that freezes a partition for a merge. */
   hasFrozen(): void;
-  /** The replica has given up slots, up to `formerLast`. */
+  /** The replica has given up slots. `formerLast` was its last slot before. */
   slotsChanged(replica: Replica, formerLast: Slot): void;
 }
 

@@ -32,7 +32,7 @@ import {
 } from './metadata.ts';
 import { sealedTimestamp } from './records.ts';
 import type { GroupState, StoredGroups } from './stored-groups.ts';
-import type { AppliedState, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
+import type { AppliedState, DataStore, RawRecord, RecordRange, SnapshotInstall } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
 interface Parts {
@@ -57,6 +57,11 @@ interface Install {
   readonly keepsVersions: boolean;
   /** Of the records so far. */
   timestampMax: Timestamp;
+}
+
+/** True if the store was opened with an interrupted install of this group. */
+export function wasInstalling(data: Pick<DataStore, 'recovered'>, group: GroupId): boolean {
+  return data.recovered.get(group)?.index === 0;
 }
 
 export class Replacements {
