@@ -261,7 +261,7 @@ describe('a node that gets past a split by a snapshot', () => {
   }
 
   for (const isInterrupted of [false, true]) {
-    it(`votes in the new partition after another node's disk loss${isInterrupted ? ' and a restart' : ''}`, async () => {
+    it(`votes in the new partition after a disk loss elsewhere${isInterrupted ? ' and a restart' : ''}`, async () => {
       const scene = await missSplit();
       await scene.stop('n2');
       scene.cluster.wipe('n2');
