@@ -116,6 +116,21 @@ describe('the queue of a lock or a semaphore', () => {
     });
   }
 
+  it('keeps the place of a waiter that is refused, because its node may miss the error and ask again', async () => {
+    await start();
+    await scene.ask(`KAHUNA.LOCK ACQUIRE ${R} a PX 2000`);
+    const [refused, c] = [await waiter('n3', lock('b')), await waiter('n1', lock('c'))];
+    await scene.ask('CONFIG SET min-replicas-to-write 3');
+    await scene.cluster.time.until(() => refused.replies.length > 0);
+    assert.match(refused.replies[0].text, /^NOREPLICAS/);
+    await scene.ask('CONFIG SET min-replicas-to-write 0');
+    await pass();
+    assert.equal(await scene.ask(lock('d')), null);
+    assert.deepEqual(tokens(await waiter('n3', lock('b')), c), [2, 'waits']);
+    await release('b');
+    assert.deepEqual(tokens(c), [3]);
+  });
+
   it('gives its place to an owner that has asked again before the leader has noticed the loss of its node', async () => {
     await start();
     await scene.lead('n1', 1);

@@ -82,8 +82,8 @@ export class Job implements RequestId {
   isRetry = false;
   /** True once the client is gone. */
   isCancelled = false;
-  /** True if it was cancelled because the link to its node broke, so that the request may come again. */
-  isLinkLost = false;
+  /** True if a broken link to its node or an error has ended this attempt, so that the request may come again. */
+  mayReturn = false;
   /** True if the wait was ended: the command answers as if it had timed out. */
   isUnblocked = false;
   /** Reading a key does not count as an access to it (CLIENT NO-TOUCH). */

@@ -5,7 +5,8 @@
  * changed, the leader copies the ids of its first waiters into the lock's record. The nodes of the clients repeat their
  * requests at the next leader, but in any order, and a release may arrive before them. So that leader keeps a *place*
  * for each id in the record: it stands in the queue for its absent waiter, until a request of that owner takes it or
- * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks.
+ * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks, or if a waiter gets an error:
+ * errors are not logged, so its node repeats the request if a failover loses the reply.
  *
  * Invariants:
  * - A request gets a new grant only if no waiter or place is before it. Its position follows from the time at which it
@@ -172,7 +173,7 @@ export class LockOrder {
     const { job, waiterId: id, condition, sinceMs, number } = waiter;
     if (id === null) return;
     this.#copySoon(key);
-    if (!job.isLinkLost) return;
+    if (!job.mayReturn) return;
     const lock = this.#parts.residentLock(key);
     const places = this.#placesOf(key, lock);
     if (lock?.queue.includes(id) === false || places.length >= QUEUE_MAX) return;
