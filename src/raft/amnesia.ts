@@ -30,7 +30,7 @@
  *    T, then K cannot win t, by the same argument: some q of Q would have to vote for it. So the second vote of C in t
  *    does no harm.
  * 3. Groups that were split off in an entry before X were created on this node without a vote
- *    (cluster/node/split-off.ts): C waits until it has applied X. So a later split may give the node a vote at once,
+ *    (cluster/node/split-off.ts): C waits until it has applied X. So a split after X may give the node a vote at once,
  *    even if it has missed that split (cluster/node/missed-splits.ts).
  * 4. A leader that has not heard of C's loss may count acknowledgements of the old C. The old C did hold those entries,
  *    and no candidate gets C's vote before C holds X, which lies after them.

@@ -77,7 +77,7 @@ describe('snapshot header', () => {
       answers: encode(CARRIED_ANSWERS, NO_ANSWERS),
     });
     const installed = await installStaged(
-      { group: 3, slots: { first: 0, last: 9 }, storage, isClosed: () => false },
+      { group: 3, slots: { first: 0, last: 9 }, storage, isClosed: () => false, beforeDeleting: () => undefined },
       { header: staged, end: { chunkCount: 0, recordCount: 0 }, read: () => Promise.resolve([]) },
     );
     assert.equal(installed.index, 9);

@@ -122,6 +122,7 @@ class Bench {
     });
     this.installer = new SnapshotInstaller({
       isUrgent: () => false,
+      quarantineWaiting: () => Promise.resolve(),
       isFrozen: () => this.isFrozen,
       platform,
       dataDirectory: '/d',

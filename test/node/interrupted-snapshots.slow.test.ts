@@ -49,6 +49,11 @@ async function expectKeysAt(scene: Scene, name: string, groups: readonly number[
   assert.deepEqual(await scene.ask(`MGET ${LEFT} ${RIGHT}`), ['left', 'right']);
 }
 
+async function closeAfterDamage(scene: Scene): Promise<void> {
+  assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
+  await scene.close();
+}
+
 describe('a new replica that stops while it installs a snapshot from before a split', () => {
   async function interrupt(scene: Scene): Promise<void> {
     await scene.ask('KAHUNA.CLUSTER MOVE 1 FROM n3 TO n4');
@@ -134,8 +139,7 @@ describe('a replica whose checkpoint precedes a split, and that stops while it i
     scene.nodes.get('n3').components.quarantine.tick = () => undefined;
     await interruptAndResume();
     await expectKeysAt(scene, 'n3', [1, 3]);
-    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
-    await scene.close();
+    await closeAfterDamage(scene);
   });
 });
 
@@ -203,29 +207,39 @@ describe('a split that is applied again after a power cut', () => {
     await cutPower(scene);
     deafen();
     await expectKeysAt(scene, 'n3', [1, 2]);
-    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
-    await scene.close();
+    await closeAfterDamage(scene);
   });
 
   it('is not one that such a copy has passed while the log was slow', async () => {
     const scene = await damageBeforeSplit();
-    const { raftLog } = scene.nodes.get('n3').cluster.engine.durable;
+    const { engine } = scene.nodes.get('n3').cluster;
     const replica = scene.replicaAt('n3', 1);
     const before = replica.window.checkpointIndex;
-    const flush = raftLog.flush.bind(raftLog);
-    let release = null;
-    raftLog.flush = (done) => {
-      const isHeld = release === null && replica.window.checkpointIndex > before;
-      flush(isHeld ? () => (release = done) : done);
-      if (isHeld) raftLog.flush = flush;
-    };
-    await scene.cluster.time.until(() => release !== null);
+    const held = [];
+    engine.flushed = (done) => held.push(done);
+    await scene.cluster.time.until(() => replica.window.checkpointIndex > before);
+    await scene.cluster.time.pass(100);
     // Until the checkpoint is durable, only the quarantine prevents the replay.
     assert.equal(replica.isQuarantined, true);
-    release();
+    delete engine.flushed;
+    for (const done of held) engine.flushed(done);
     await expectKeysAt(scene, 'n3', [1, 2]);
-    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
-    await scene.close();
+    await closeAfterDamage(scene);
+  });
+
+  it('leaves the new partition in its quarantine', async () => {
+    const scene = await begin(THREE);
+    await scene.lead('n1', 0, 1);
+    await checkpointAt(scene, 'n3');
+    await split(scene, 8_192);
+    scene.nodes.get('n3').components.quarantine.tick = () => undefined;
+    scene.replicaAt('n3', 2).replacement.quarantine('by the test');
+    await scene.cluster.time.pass(200);
+    await cutPower(scene);
+    await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
+    assert.equal(scene.replicaAt('n3', 2).isQuarantined, true);
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    await closeAfterDamage(scene);
   });
 
   it('does not hide that the installation of the new partition was interrupted', async () => {
@@ -243,8 +257,26 @@ describe('a split that is applied again after a power cut', () => {
     // Otherwise a leader that still has the whole log would send it, and the records from before would be missing.
     assert.equal(scene.replicaAt('n3', 2).isQuarantined, true);
     await expectKeysAt(scene, 'n3', [1, 2]);
-    assert.ok(scene.cluster.failures.splice(0).every((line) => line.startsWith('n3 the data of this replica')));
-    await scene.close();
+    await closeAfterDamage(scene);
+  });
+});
+
+describe('a replica that turns out damaged while it applies a split', () => {
+  it('gets the new partition anew, because its copy has deleted those records too', async () => {
+    const scene = await begin(THREE);
+    await scene.lead('n1', 0, 1);
+    const { data } = scene.nodes.get('n3').cluster.engine.durable;
+    const apply = data.apply.bind(data);
+    data.apply = (group, ...others) => {
+      if (group === 2) {
+        data.apply = apply;
+        scene.replicaAt('n3', 1).replacement.quarantine('by the test');
+      }
+      apply(group, ...others);
+    };
+    await split(scene, 8_192);
+    await expectKeysAt(scene, 'n3', [1, 2]);
+    await closeAfterDamage(scene);
   });
 });
 

@@ -8,9 +8,9 @@
  * log. So the replica continues to vote and to store entries, and the group is no weaker. It stops everything that
  * reads the data: it does not serve, send snapshots or make checkpoints. It asks its leader for a copy, stages
  * the copy like any snapshot (snapshot-stage.ts), waits until its own log is committed up to the copy's index, replaces
- * the data, and applies its log from there on. If the missing entries are gone from the leader's log, the copy replaces
- * the log too, as a snapshot does. A copy that is older than the log's checkpoint is refused, because the log would not
- * continue from it.
+ * the data, makes the copy its checkpoint, and applies its log from there on. If the missing entries are gone from the
+ * leader's log, the copy replaces the log too, as a snapshot does. A copy that is older than the log's checkpoint is
+ * refused, because the log would not continue from it.
  *
  * A file `quarantine/<group>` contains the reason and exists during the whole procedure. It is durable before the first
  * copy is requested. At a start, it means that the data must not be used; the replica then opens with its log alone.
@@ -85,16 +85,22 @@ export class Quarantine {
   }
 
   begin(group: GroupId, reason: string): void {
-    const { log, disk } = this.#host;
-    log.error('the data of this replica is damaged: it serves nothing until it was rebuilt from another', {
+    this.#host.log.error('the data of this replica is damaged: it serves nothing until it was rebuilt from another', {
       group,
       reason,
     });
+    void this.mark(group, reason);
+  }
+
+  /** Resolves when the mark is durable. A replica that is opened after that begins in quarantine. */
+  mark(group: GroupId, reason: string): Promise<void> {
+    const { disk } = this.#host;
     this.#change(async () => {
       await disk.makeDirectory(this.#directory);
       await disk.writeFileAtomically(`${this.#directory}/${group}`, Buffer.from(reason.slice(0, 4096)));
       this.#marked.set(group, reason);
     });
+    return this.#writing;
   }
 
   /** The data of a replica was replaced, whether it was in quarantine or not. */

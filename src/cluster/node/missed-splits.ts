@@ -5,12 +5,12 @@
  * opens that group without a log. Such a replica normally has no vote, because the node may have lost an earlier one
  * (raft/amnesia.ts). If another node then loses its disk, the group has no majority, although no entry was lost.
  *
- * Idea. After a loss, a replica regains its vote only when it has passed every split that was committed before. It goes
- * back behind a split only if the log of the new group is on the disk. So if a replica with a vote gives up slots in
- * which no newer group has a log here, this node has never taken part in a group that got them.
+ * Idea. After a loss, a replica regains its vote only when it has passed every split that was committed before. It
+ * restarts from a checkpoint before a split only if the log of the new group is on the disk. So if a replica with a
+ * vote gives up slots in which no newer group has a log here, this node has never taken part in a group that got them.
  *
- * Invariant. A group is reported only if this node has never taken part in it. Forgetting is safe, so the slots are
- * kept only in memory; the group's own log records its vote once it is open.
+ * Invariant. `includes` is true only if this node has never taken part in the group. Forgetting is safe, so the slots
+ * are kept only in memory; the group's own log records its vote once it is open.
  */
 import type { GroupId } from '../../base/ids.ts';
 import type { SlotSpan } from '../../partition/records/slot-spans.ts';
@@ -20,7 +20,7 @@ export class MissedSplits {
   readonly #groupsWithLog: (slots: SlotSpan) => readonly GroupId[];
   #missed: { readonly parent: GroupId; readonly slots: SlotSpan }[] = [];
 
-  /** `groupsWithLog`: the groups in these slots that have a log on this node and wait to be opened. */
+  /** `groupsWithLog`: the groups in these slots that have a log here; at least those that are not open. */
   constructor(groupsWithLog: (slots: SlotSpan) => readonly GroupId[]) {
     this.#groupsWithLog = groupsWithLog;
   }

@@ -82,6 +82,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     ...core,
     disks,
     flow: status.flow,
+    quarantineWaiting: (group, slots) => replicas.quarantineWaiting(group, slots),
     clusterCreated: (wallMs) => {
       options.data.beginHistory(wallMs);
       void rebalancing.splitDefaults.clusterCreated();

@@ -32,6 +32,8 @@ import { SplitOff } from './split-off.ts';
 /** A node with more replicas than this takes measures so that its startup time does not grow with their number. */
 const FEW_REPLICAS_MAX = 32;
 
+const REPLACED = 'a copy of another partition has replaced it';
+
 const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
 
 export interface NodeReplicasHost extends ReplicaComponents, Pick<MergeInEvents, 'merges'> {
@@ -117,7 +119,7 @@ export class NodeReplicas {
     this.#mayReleaseLog();
   }
 
-  /** Reads the log as it was at the start. Undefined if a split or a merge has made the group, and it was empty. */
+  /** Reads the log as it was at the start. Undefined for a group from a split or a merge without a checkpoint. */
   #slotsAtCheckpoint(group: GroupId): SlotSpan | undefined {
     const { raftLog, topology } = this.#options;
     const checkpoint = raftLog.recovered.get(group)?.checkpoint;
@@ -213,6 +215,20 @@ export class NodeReplicas {
     return groups;
   }
 
+  /**
+   * A replica that has not completed a split, or has restarted from a checkpoint before one, still has the slots of
+   * newer groups, which wait to be opened. An installation deletes their records too, so they must be rebuilt.
+   */
+  async quarantineWaiting(installing: GroupId, slots: SlotSpan): Promise<void> {
+    const { engine, quarantine } = this.#components;
+    for (const group of this.#groupsWithLog(slots)) {
+      if (group <= installing || engine.replicas.has(group)) continue;
+      if (this.#options.raftLog.recovered.get(group)?.checkpoint.index === 0) continue;
+      await quarantine.mark(group, REPLACED);
+      await this.#options.data.removeGroup(group, []);
+    }
+  }
+
   /** Those in these slots whose log was found at the start, or that have begun and are not open yet. */
   #groupsWithLog(slots: SlotSpan): readonly GroupId[] {
     return this.#placements()
@@ -255,9 +271,7 @@ export class NodeReplicas {
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records were deleted with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
-    const quarantine = isLost
-      ? 'a copy of another partition has replaced it'
-      : this.#components.quarantine.reasonOf(group);
+    const quarantine = isLost ? REPLACED : this.#components.quarantine.reasonOf(group);
     const stored = openGroup({
       group,
       node,

@@ -125,12 +125,14 @@ export function hasTakenPart(stored: RecoveredGroup | undefined): boolean {
 function afterSplit(options: OpenGroupOptions, begun: RecoveredGroup): StoredGroup {
   const applied = appliedAt(begun.checkpoint);
   const core = makeCore(options, { applied, ...entriesOf(begun, applied), stored: begun });
-  // Only a snapshot moves the checkpoint past that of the split partition, and replaying that partition has now
+  // Only an installation moves the checkpoint past that of the split partition, and replaying that partition has now
   // restored older records.
   const isOverwritten = applied.index > SPLIT_OFF_AT.index;
   const isEmptied = wasInstalling(options.data, options.group);
   const isDamaged = (isOverwritten || isEmptied) && options.hasOthers;
-  const damage = isDamaged ? 'its split was applied again after a snapshot had begun to replace its data' : null;
+  const damage = isDamaged
+    ? 'its split was applied again after a snapshot had begun to replace its data'
+    : options.quarantine;
   return { applied, checkpoint: begun.checkpoint, core, earlier: [], damage };
 }
 

@@ -10,7 +10,7 @@ import { TimeLag } from '../members/time-lag.ts';
 import { Scrub } from '../scrub/scrub.ts';
 import { DiskRelief } from '../rebalancing/disk-relief.ts';
 import { isNeededForMajority, type Peers } from '../snapshots/peers.ts';
-import { SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
+import { SnapshotInstaller, type SnapshotInstallerOptions } from '../snapshots/snapshot-installer.ts';
 import { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { isFrozen } from './local-placements.ts';
@@ -23,6 +23,7 @@ interface ReplicationInputs extends CoreComponents {
   readonly disks: DiskReports;
   readonly flow: FlowControl;
   readonly clusterCreated: (wallMs: number) => void;
+  readonly quarantineWaiting: SnapshotInstallerOptions['quarantineWaiting'];
 }
 
 export function createReplicationComponents(options: ClusterNodeOptions, inputs: ReplicationInputs) {
@@ -57,7 +58,7 @@ export function createReplicationComponents(options: ClusterNodeOptions, inputs:
 
 function createCatchUpComponents(
   { platform, log, topology, dataDirectory, settings, pace }: ClusterNodeOptions,
-  { engine, transport, messenger, disks, flow }: ReplicationInputs,
+  { engine, transport, messenger, disks, flow, quarantineWaiting }: ReplicationInputs,
 ) {
   const { replicas } = engine.durable;
   const peers: Peers = {
@@ -83,6 +84,7 @@ function createCatchUpComponents(
     log,
     firstSpan: (group) => topology.firstSpan(group),
     isFrozen: (replica) => isFrozen(replica, topology.list),
+    quarantineWaiting,
     isUrgent: (group) => {
       const replica = replicas.get(group);
       return replica !== undefined && isNeededForMajority(replica, replica.node, peers);

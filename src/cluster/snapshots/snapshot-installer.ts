@@ -44,6 +44,8 @@ export interface SnapshotInstallerOptions {
   readonly isFrozen: (replica: Replica) => boolean;
   /** True if the group cannot commit before this node has installed its snapshot. */
   readonly isUrgent: (group: GroupId) => boolean;
+  /** See NodeReplicas.quarantineWaiting. */
+  readonly quarantineWaiting: (group: GroupId, slots: Replica['slots']) => Promise<void>;
 }
 
 export class SnapshotInstaller implements SnapshotDestination {
@@ -288,7 +290,10 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   #targetOf({ group, slots }: Pick<Replica, 'group' | 'slots'>, storage: StorageClass): InstallTarget {
-    const { platform, isUrgent } = this.#options;
+    const { platform, isUrgent, quarantineWaiting } = this.#options;
+    const beforeDeleting = async (deleted: Replica['slots']): Promise<void> => {
+      if (storage.isDurable) await quarantineWaiting(group, deleted);
+    };
     const beforeChunk = async (bytes: number, chunksLeft: number): Promise<void> => {
       if (this.#installing.has(group)) this.chunksLeft.set(group, chunksLeft);
       // The metadata is small, and has the last slot.
@@ -297,7 +302,7 @@ export class SnapshotInstaller implements SnapshotDestination {
       while (!this.#isClosed && !this.#turns.tryTake(group, { ...claim, isUrgent: isUrgent(group) }, bytes))
         await sleep(platform, POLL_MS);
     };
-    return { group, slots, storage, beforeChunk, isClosed: () => this.#isClosed };
+    return { group, slots, storage, beforeDeleting, beforeChunk, isClosed: () => this.#isClosed };
   }
 
   #stage(group: GroupId, { files }: StorageClass = this.#options.engine.durable): SnapshotStage {

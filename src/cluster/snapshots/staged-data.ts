@@ -10,7 +10,6 @@ import { decode } from '../../base/schema.ts';
 import { CARRIED_ANSWERS, carriedAnswersRecord } from '../../partition/records/carried-answers.ts';
 import { decodePartitionState, type PartitionState } from '../../partition/records/partition-state.ts';
 import { partitionRange } from '../../partition/records/ranges.ts';
-import { overlap } from '../../partition/records/slot-spans.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import { decodeMessage } from '../../raft/codec.ts';
@@ -24,6 +23,8 @@ export interface InstallTarget extends Pick<Replica, 'group' | 'slots'> {
   readonly storage: StorageClass;
   /** True once the node is being closed. */
   readonly isClosed: () => boolean;
+  /** Resolves when the records in these slots may be deleted. */
+  readonly beforeDeleting: (slots: Replica['slots']) => Promise<void>;
   /** Called before each chunk. Resolves when the store can take its bytes without stalling. */
   readonly beforeChunk: (bytes: number, chunksLeft: number) => Promise<void>;
 }
@@ -37,7 +38,7 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   const { index, term } = metadata;
   const state = Uint8Array.from(staged.header.state);
   const { holds, lastTimestamp } = decodePartitionState(state);
-  await forgetWaitingGroups(target);
+  await target.beforeDeleting(slots);
   // The snapshot contains versions that a hold protects: the hold must be in effect here before they arrive.
   await history.holds(group, holds.floor);
   const install = await data.beginInstall(group, [partitionRange(slots)], staged.header.historyFloor);
@@ -62,19 +63,6 @@ export async function installStaged(target: InstallTarget, staged: StagedSnapsho
   });
   await data.sync();
   return { index, term, state };
-}
-
-/**
- * A replica that has started from a checkpoint before a split has the slots of the groups that were split off since.
- * These have higher numbers, and wait to be opened. The installation deletes their records, so the store must no longer
- * report their state, even after a crash. They then open in quarantine.
- */
-async function forgetWaitingGroups({ group, slots, storage }: InstallTarget): Promise<void> {
-  for (const [other, { checkpoint }] of [...storage.raftLog.recovered]) {
-    if (other <= group || storage.replicas.has(other) || checkpoint.index === 0) continue;
-    const theirs = decodePartitionState(checkpoint.state).slots;
-    if (theirs !== null && overlap(slots, theirs)) await storage.data.removeGroup(other, []);
-  }
 }
 
 /**
