@@ -60,6 +60,17 @@ describe('a simulated cluster breaks no rule', function () {
   it('while snapshots take longer than the log keeps entries', () =>
     runUntilMarked({ [BACKLOG_SENT]: 1 }, withSlowSnapshots));
 
+  it('while replicas turn out damaged around splits', () =>
+    runUntilMarked({ 'fault: damageSplit': 40 }, (drawn) => ({
+      ...drawn,
+      ...LIGHT,
+      replicationFactor: 3,
+      faults: ['split', 'damageSplit'],
+      faultGapMs: 500,
+      // Only a key that is never written again stays missing at a replica that has lost it.
+      workloads: ['scan', 'transaction'],
+    })));
+
   it('while its disks fill up', () => runUntilMarked({ [DISK_LOW]: 1 }, withSmallDisks));
 
   it('while its nodes are upgraded, go back, crash during a rise of the version, and are refused', () =>
