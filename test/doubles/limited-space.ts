@@ -24,3 +24,12 @@ export function limitSpace({ disk, device }: Storage, capacityBytes: number): vo
 export function fillDisk({ disk }: Storage, leftBytes = 0): void {
   disk.foreignBytes += Math.max(0, disk.freeBytes - leftBytes);
 }
+
+/**
+ * The operator enlarges a disk on which the records themselves have become large, by their size and by the reserve that
+ * grows with them. Space that anything else takes is never made up for.
+ */
+export function growWithData({ disk }: Storage, firstBytes: number): void {
+  const bytes = disk.storeBytes();
+  if (bytes > firstBytes / 16) disk.capacityBytes = Math.max(disk.capacityBytes, firstBytes + 3 * bytes);
+}
