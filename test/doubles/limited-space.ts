@@ -26,10 +26,11 @@ export function fillDisk({ disk }: Storage, leftBytes = 0): void {
 }
 
 /**
- * The operator enlarges a disk on which the records themselves have become large, by their size and by the reserve that
- * grows with them. Space that anything else takes is never made up for.
+ * The operator enlarges all disks when the records themselves have become large: for them, a snapshot of them, and the
+ * reserve that grows with them. Space that anything else takes is never made up for.
  */
-export function growWithData({ disk }: Storage, firstBytes: number): void {
-  const bytes = disk.storeBytes();
-  if (bytes > firstBytes / 16) disk.capacityBytes = Math.max(disk.capacityBytes, firstBytes + 3 * bytes);
+export function growWithData(machines: readonly Storage[], firstBytes: number): void {
+  const bytes = Math.max(...machines.map(({ disk }) => disk.storeBytes()));
+  if (bytes <= firstBytes / 16) return;
+  for (const { disk } of machines) disk.capacityBytes = Math.max(disk.capacityBytes, firstBytes + 3 * bytes);
 }

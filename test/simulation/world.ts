@@ -458,8 +458,8 @@ export class World {
   }
 
   #keepUp(): void {
+    if (this.profile.diskBytes !== undefined) growWithData(this.machines, this.profile.diskBytes);
     for (const machine of this.machines) {
-      if (this.profile.diskBytes !== undefined) growWithData(machine, this.profile.diskBytes);
       if (machine.boot === null && !this.absent.has(machine)) this.start(machine);
     }
     this.scheduler.after(SUPERVISOR_MS, () => {
