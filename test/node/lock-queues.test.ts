@@ -4,6 +4,7 @@ import { RESOURCES_MAX } from '../../src/commands/locks/arguments.ts';
 import { givesWay, nextChangeMs } from '../../src/partition/leader/locks/giving-way.ts';
 import { PLACE_KEPT_MS, QUEUE_COPY_DELAY_MS } from '../../src/partition/limits.ts';
 import { NULL_ARRAY, OK, type Reply } from '../../src/resp/reply.ts';
+import { HOLDERS_MAX } from '../../src/values/locks/lock.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import type { SmallClusterOptions, TestClient } from './small-cluster.ts';
 
@@ -129,6 +130,18 @@ describe('the queue of a lock or a semaphore', () => {
     assert.deepEqual(tokens(await waiter('n3', lock('b')), c), [2, 'waits']);
     await release('b');
     assert.deepEqual(tokens(c), [3]);
+  });
+
+  it('keeps no place for a waiter that a limit of the semaphore has refused', async () => {
+    await start();
+    const of = (owner, count) => permits(owner, count).replace('LIMIT 3', `LIMIT ${HOLDERS_MAX + 2}`);
+    for (let i = 0; i < HOLDERS_MAX; i++) await scene.ask(of(`h${i}`, 1));
+    await waiter('n3', of('large', 3), 3 * SETTLED_MS);
+    const refused = await waiter('n3', of('b', 1));
+    await scene.cluster.time.until(() => refused.replies.length > 0);
+    assert.match(refused.replies[0].text, /^ERR .* at most/);
+    await release('h0', 'KAHUNA.SEMAPHORE');
+    assert.equal(await scene.ask(of('c', 1)), HOLDERS_MAX + 1);
   });
 
   it('gives its place to an owner that has asked again before the leader has noticed the loss of its node', async () => {

@@ -417,6 +417,25 @@ describe('leader state', () => {
         );
       });
 
+    it('keeps its place if it times out in the queue of a full log, and is repeated', async () => {
+      const leader = await TestLeader.create();
+      leader.submit('holder', wait('holder', 0, 100));
+      leader.submit('a', wait('a'));
+      await leader.settle();
+      leader.pass(60);
+      await leader.settle();
+      [leader.isBackedUp, leader.fullnessForShort] = [true, 2];
+      while (leader.answers.length === 1) leader.pass(100);
+      assert.match(leader.answers[1], /^a: -TRYAGAIN/);
+      [leader.isBackedUp, leader.fullnessForShort] = [false, 0];
+      leader.pass(100);
+      await leader.settle();
+      leader.submit('b', wait('b', 0));
+      leader.submit('a again', wait('a'), { isRetry: true });
+      await leader.settle();
+      assert.deepEqual(leader.answers.slice(2), ['b: $-1', 'a again: :2']);
+    });
+
     it('serves a waiter when the lease of the holder ends, once', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', wait('holder', 0, 100));

@@ -199,7 +199,7 @@ export class Forwarder implements JobOwner {
     this.#jobs.delete(node);
     // All are marked first, because the leader starts the next request of a session as soon as one is cancelled.
     for (const job of jobs) {
-      job.mayReturn = true;
+      job.mayBeRepeated = true;
       job.isCancelled = true;
     }
     for (const job of jobs) this.#cancel(job);

@@ -82,8 +82,8 @@ export class Job implements RequestId {
   isRetry = false;
   /** True once the client is gone. */
   isCancelled = false;
-  /** True if a broken link to its node or an error has ended this attempt, so that the request may come again. */
-  mayReturn = false;
+  /** True if a broken link to its node or a temporary error has ended this attempt. */
+  mayBeRepeated = false;
   /** True if the wait was ended: the command answers as if it had timed out. */
   isUnblocked = false;
   /** Reading a key does not count as an access to it (CLIENT NO-TOUCH). */

@@ -130,7 +130,8 @@ export class RequestRunner {
   #start(job: Job): void {
     const { waitTable, waits, scheduler } = this.#parts;
     job.enter('running');
-    job.mayReturn = false;
+    // The job of a local request is submitted again for each attempt.
+    job.mayBeRepeated = false;
     if (waitTable.hasEarlier(job)) {
       this.#parts.evaluator.view.stored.cold.readAhead(job);
       if (waits.isFull) waitTable.refuse(job, job.refusal(TOO_MANY_WAITING));
@@ -297,7 +298,6 @@ export class RequestRunner {
       // A blocked command such as BLPOP keeps waiting if its key gets a value of another type. Its last evaluation, at
       // the timeout, then fails with WRONGTYPE, but the client must get the usual nil reply of a timeout.
       const isLate = thrown.reply === WRONG_TYPE && hasWaitedOut(job, evaluator.view.nowMs);
-      job.mayReturn = true;
       waitTable.answer(job, isLate ? NULL_ARRAY : thrown.reply);
     } else if (thrown instanceof WrongPartition) {
       waitTable.refuse(job, WRONG_PARTITION);

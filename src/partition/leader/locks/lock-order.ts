@@ -5,8 +5,8 @@
  * changed, the leader copies the ids of its first waiters into the lock's record. The nodes of the clients repeat their
  * requests at the next leader, but in any order, and a release may arrive before them. So that leader keeps a *place*
  * for each id in the record: it stands in the queue for its absent waiter, until a request of that owner takes it or
- * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks, or if a waiter gets an error:
- * errors are not logged, so its node repeats the request if a failover loses the reply.
+ * PLACE_KEPT_MS have passed. A place is also kept if the link to a waiter's node breaks, or if a waiter gets a
+ * temporary error: errors are not logged, so its node repeats the request if a failover loses the reply.
  *
  * Invariants:
  * - A request gets a new grant only if no waiter or place is before it. Its position follows from the time at which it
@@ -173,13 +173,13 @@ export class LockOrder {
     const { job, waiterId: id, condition, sinceMs, number } = waiter;
     if (id === null) return;
     this.#copySoon(key);
-    if (!job.mayReturn) return;
+    if (!job.mayBeRepeated) return;
     const lock = this.#parts.residentLock(key);
     const places = this.#placesOf(key, lock);
     if (lock?.queue.includes(id) === false || places.length >= QUEUE_MAX) return;
     if (places.some((place) => place.waiterId === id)) return;
-    // The client may have repeated its request through another node before this leader noticed the broken link. The
-    // repeated request then inherits the position, and no place needs to be kept.
+    // The client may have repeated its request already, as through another node before this leader noticed a broken
+    // link. The repeated request then inherits the position, and no place needs to be kept.
     const [again] = (condition?.owner === undefined ? undefined : queue.byOwner.get(condition.owner)) ?? [];
     if (again !== undefined) {
       if (isBefore(waiter, again)) this.#parts.parked.move(again, queue, waiter);

@@ -11,7 +11,7 @@
 import { Deadlines } from '../../../base/deadlines.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { PIPELINE_STOPPED, WRONG_PARTITION } from '../../../resp/errors.ts';
-import type { ErrorReply, Reply } from '../../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import type { Job } from '../../evaluate/job.ts';
 import type { LeaderHost } from '../leader-host.ts';
 import type { LeaderTime } from '../leader-time.ts';
@@ -24,6 +24,8 @@ import { UnloggedReplies } from '../unlogged-replies.ts';
 export const TOO_MANY_WAITING = 'too many requests are waiting';
 const TIMED_OUT = 'the request timed out in the queue';
 const NO_ROOM = 'the request timed out while it waited for room below max-data-size';
+/** Errors that come from the state of the cluster, and not from the request or its keys. */
+const TEMPORARY_ERROR = /^(TRYAGAIN|UNCERTAIN|BUSY|OOM|NOREPLICAS) /;
 
 /** Holds something for jobs, such as pinned keys or positions in queues. */
 export interface JobHolder {
@@ -207,7 +209,7 @@ export class WaitTable {
   /** Answers a request that has changed nothing. */
   answer(job: Job, reply: Reply): void {
     this.keepReply(job, reply);
-    this.remove(job);
+    this.#removeWith(job, reply);
     this.#parts.answers.addRead(job, reply);
   }
 
@@ -216,8 +218,13 @@ export class WaitTable {
     if (error === WRONG_PARTITION) this.stoppedPipelines.add(job);
     else if (error !== PIPELINE_STOPPED) this.keepReply(job, error);
     this.#parts.observer?.refused(job, error);
-    this.remove(job);
+    this.#removeWith(job, error);
     job.complete(error, 0);
+  }
+
+  #removeWith(job: Job, reply: Reply): void {
+    if (reply instanceof ErrorReply && TEMPORARY_ERROR.test(reply.text)) job.mayBeRepeated = true;
+    this.remove(job);
   }
 
   /** The request has changed nothing. */
