@@ -32,7 +32,7 @@ import { SplitOff } from './split-off.ts';
 /** A node with more replicas than this takes measures so that its startup time does not grow with their number. */
 const FEW_REPLICAS_MAX = 32;
 
-const REPLACED = 'a copy of another partition has replaced it';
+const DELETED_BY_SNAPSHOT = 'a snapshot of the partition that it was split from deletes its records';
 
 const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
 
@@ -223,8 +223,10 @@ export class NodeReplicas {
     const { engine, quarantine } = this.#components;
     for (const group of this.#groupsWithLog(slots)) {
       if (group <= installing || engine.replicas.has(group)) continue;
+      // A group without a checkpoint has no records yet, and gets a snapshot in any case.
       if (this.#options.raftLog.recovered.get(group)?.checkpoint.index === 0) continue;
-      await quarantine.mark(group, REPLACED);
+      await quarantine.mark(group, DELETED_BY_SNAPSHOT);
+      // Otherwise the store would still report the state of the deleted records.
       await this.#options.data.removeGroup(group, []);
     }
   }
@@ -271,7 +273,7 @@ export class NodeReplicas {
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records were deleted with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
-    const quarantine = isLost ? REPLACED : this.#components.quarantine.reasonOf(group);
+    const quarantine = isLost ? DELETED_BY_SNAPSHOT : this.#components.quarantine.reasonOf(group);
     const stored = openGroup({
       group,
       node,
