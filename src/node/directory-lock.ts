@@ -17,7 +17,7 @@ import { link, open, readFile, rename, rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
-import { KahunaError } from '../base/errors.ts';
+import { codeOf, KahunaError } from '../base/errors.ts';
 import { mustBeClosed, takeKernelLock } from './kernel-lock.ts';
 
 interface Holder {
@@ -190,8 +190,4 @@ async function maybeRead(path: string): Promise<string | null> {
     if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ESRCH') return null;
     throw error;
   }
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
 }

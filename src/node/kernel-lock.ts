@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
-import { KahunaError, messageOf } from '../base/errors.ts';
+import { codeOf, KahunaError, messageOf } from '../base/errors.ts';
 
 const LOCK_NAME = 'LOCK';
 const NOTHING = 64 * 1024;
@@ -88,8 +88,4 @@ async function open(
     if (/unavailable|denied|already held/i.test(said)) throw new KahunaError('LOCKED', said, cause);
     throw new Error(`its file system keeps no locks (${said})`, { cause });
   }
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
 }

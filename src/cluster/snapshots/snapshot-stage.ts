@@ -15,7 +15,7 @@
  */
 import { ByteReader, ByteWriter, getU32, putU32 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
-import { KahunaError } from '../../base/errors.ts';
+import { codeOf, KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
 import { decode, encode } from '../../base/schema.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
@@ -47,6 +47,14 @@ export class SnapshotStage {
   /** Deletes all files, including those of backlogs. */
   async clear(): Promise<void> {
     await this.#remove(await this.#disk.list(this.#directory));
+  }
+
+  /** For a group that leaves this node. No later start clears its files, so a power cut must not bring any back. */
+  async clearDurably(): Promise<void> {
+    await this.clear();
+    await this.#disk.syncDirectory(this.#directory).catch((error: unknown) => {
+      if (codeOf(error) !== 'ENOENT') throw error;
+    });
   }
 
   /** Deletes the snapshot, including its temporary files. */

@@ -4,6 +4,7 @@ import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises
 import { dirname, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { codeOf } from '../../base/errors.ts';
 import { assert } from '../../base/assert.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
 import { lockDirectory } from '../directory-lock.ts';
@@ -183,8 +184,4 @@ async function writeWhole(file: fs.promises.FileHandle, bytes: Uint8Array, posit
     assert(bytesWritten > 0, 'the disk takes no bytes and reports no error');
     written += bytesWritten;
   }
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined;
 }
