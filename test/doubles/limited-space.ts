@@ -26,11 +26,12 @@ export function fillDisk({ disk }: Storage, leftBytes = 0): void {
 }
 
 /**
- * The operator enlarges all disks when the records themselves have become large: for them, a snapshot of them, and the
- * reserve that grows with them. Space that anything else takes is never made up for.
+ * The operator keeps all disks at four times the size of the largest store, so that a snapshot of it can be staged,
+ * installed and compacted. Returns true if a disk has grown. A disk that other files have filled does not grow.
  */
-export function growWithData(machines: readonly Storage[], firstBytes: number): void {
-  const bytes = Math.max(...machines.map(({ disk }) => disk.storeBytes()));
-  if (bytes <= firstBytes / 16) return;
-  for (const { disk } of machines) disk.capacityBytes = Math.max(disk.capacityBytes, firstBytes + 3 * bytes);
+export function growWithStores(machines: readonly Storage[]): boolean {
+  const neededBytes = 4 * Math.max(...machines.map(({ disk }) => disk.storeBytes()));
+  const small = machines.filter(({ disk }) => disk.capacityBytes !== null && disk.capacityBytes < neededBytes);
+  for (const { disk } of small) disk.capacityBytes = neededBytes;
+  return small.length > 0;
 }

@@ -15,7 +15,7 @@ import { checkRenamedValues } from './renamed-values.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
-import { areStoresClean, movesReplicas } from './topology.ts';
+import { areStoresClean, hasStagedFiles, movesReplicas } from './topology.ts';
 import { createSimStage } from './sim-stage.ts';
 import { watchSleepers } from './quiescence.ts';
 import type { Workload } from './workload.ts';
@@ -194,6 +194,7 @@ class Run {
     await this.#within('the change indexes are read', checkChangeIndexes(world));
     if (world.isGrowing)
       await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
+    await this.#within('staged snapshots are deleted', () => !hasStagedFiles(world), REBUILDING_MS);
     await this.#within('sick nodes recover', () => areAllHealthy(world), RECOVERY_MS_MAX + RECOVERY_MS);
     await this.#within('all sentinels name the same master', () => this.#isMasterAgreed());
   }

@@ -127,3 +127,10 @@ export function areStoresClean(world: World): boolean {
     ),
   );
 }
+
+export function hasStagedFiles(world: World): boolean {
+  return world.machines.some(
+    (machine) =>
+      world.running(machine) !== undefined && machine.disk.paths().some((path) => path.includes('/snapshots/')),
+  );
+}

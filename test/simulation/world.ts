@@ -11,7 +11,7 @@ import { defaultValues } from '../../src/config/live.ts';
 import { type NodeOptions, type RunningNode, startNode } from '../../src/node/compose.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { ScriptHost } from '../../src/scripting/host.ts';
-import { growWithData } from '../doubles/limited-space.ts';
+import { growWithStores } from '../doubles/limited-space.ts';
 import type { CrashMode } from '../doubles/memory-disk.ts';
 import { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -458,7 +458,7 @@ export class World {
   }
 
   #keepUp(): void {
-    if (this.profile.diskBytes !== undefined) growWithData(this.machines, this.profile.diskBytes);
+    if (growWithStores(this.machines)) this.mark('disks were enlarged');
     for (const machine of this.machines) {
       if (machine.boot === null && !this.absent.has(machine)) this.start(machine);
     }
