@@ -176,7 +176,6 @@ export class MergeIn {
     this.slots = null;
     const generations = this.#handed?.group === to ? this.#handed.generations : [];
     this.#events.open(to, { log, timesBefore: pair.map(({ time }) => time), generations });
-    if (reason !== null) engine.replicas.get(to)?.replacement.quarantine(reason);
     this.#events.merges.opened(to);
     await this.#drop([left, right]);
   }
