@@ -9,7 +9,7 @@
  * A node that has lost its disk opens the partitions with which the cluster began. If such a replica has received
  * nothing when the node learns of a split, it is *outdated*: it is deleted at once, and opened again with its present
  * slots. Without this, the partitions that were split off would wait until the original one has installed its
- * snapshot (bench: compat/bench/growth).
+ * snapshot, even if one of them lacks its majority.
  *
  * Log and data cannot be deleted in one step. The file `removal` names them meanwhile, and the next startup finishes
  * the work.
