@@ -1,6 +1,7 @@
 /** Backups in a directory. Only their owner can read them. */
 import { readFile, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { codeOf } from '../base/errors.ts';
 import { nodeDisk } from '../node/platform/platform-disk.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
@@ -46,5 +47,5 @@ export class DirectoryTarget implements BackupTarget {
 }
 
 function hasCode(error: unknown, ...codes: readonly unknown[]): boolean {
-  return error instanceof Error && 'code' in error && codes.includes(error.code);
+  return codes.includes(codeOf(error));
 }

@@ -11,7 +11,7 @@
  *   The names of the other members decide that, so the node waits until one of them resolves.
  */
 import { isIP } from 'node:net';
-import { KahunaError, messageOf } from '../base/errors.ts';
+import { codeOf, KahunaError, messageOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { sleep } from '../base/pause.ts';
 import type { Platform } from '../base/platform.ts';
@@ -119,7 +119,7 @@ async function usableAmong(candidates: readonly string[], { network }: Component
       await probe.close();
     } catch (error) {
       // Waiting does not fix a failure of another kind, so the address stays, and the real listener reports it.
-      if (error instanceof Error && 'code' in error && UNUSABLE_CODES.has(error.code)) addresses.delete(host);
+      if (UNUSABLE_CODES.has(codeOf(error))) addresses.delete(host);
       obstacle = messageOf(error);
     }
   }

@@ -3,7 +3,7 @@
  * its data has been rebuilt from another replica (cluster/members/quarantine.ts). If there is no other replica, the
  * process exits.
  */
-import { KahunaError } from '../base/errors.ts';
+import { codeOf, KahunaError } from '../base/errors.ts';
 
 /** Aborts an evaluation that has found damage; the damage has already been reported. */
 export class ReplicaDamaged extends Error {
@@ -13,5 +13,5 @@ export class ReplicaDamaged extends Error {
 /** True for errors that a read of damaged data throws, whether our checksum or LevelDB's has found the damage. */
 export function isDamage(error: unknown): boolean {
   if (error instanceof KahunaError) return error.code === 'DATA_DAMAGED';
-  return error instanceof Error && 'code' in error && error.code === 'LEVEL_CORRUPTION';
+  return codeOf(error) === 'LEVEL_CORRUPTION';
 }

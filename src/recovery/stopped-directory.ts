@@ -14,7 +14,7 @@
 import { constants, existsSync } from 'node:fs';
 import { access, chmod, copyFile, mkdir, readdir, stat, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { KahunaError } from '../base/errors.ts';
+import { codeOf, KahunaError } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import { takeKernelLock } from '../node/kernel-lock.ts';
 import { nodeDisk } from '../node/platform/platform-disk.ts';
@@ -103,7 +103,7 @@ async function canLock(file: string): Promise<boolean> {
     await access(file, constants.R_OK | constants.W_OK);
     return true;
   } catch (error) {
-    if (error instanceof Error && 'code' in error && CANNOT_LOCK.has(error.code)) return false;
+    if (CANNOT_LOCK.has(codeOf(error))) return false;
     throw error;
   }
 }

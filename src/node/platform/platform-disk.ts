@@ -4,8 +4,8 @@ import { open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises
 import { dirname, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { codeOf } from '../../base/errors.ts';
 import { assert } from '../../base/assert.ts';
+import { codeOf } from '../../base/errors.ts';
 import type { Disk, WritableFile } from '../../base/platform.ts';
 import { lockDirectory } from '../directory-lock.ts';
 import { alignedZeros, DirectFile, PAGE_BYTES } from './direct-file.ts';

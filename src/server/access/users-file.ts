@@ -5,7 +5,7 @@
  * changes only the users whose lines were edited since the node's previous start, and the same holds for `requirepass`.
  * ACL LOAD replaces the cluster's users with those of the file, and ACL SAVE writes them to it.
  */
-import { KahunaError, messageOf } from '../../base/errors.ts';
+import { codeOf, KahunaError, messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, TimerHandle, Timers } from '../../base/platform.ts';
 import { SettingError, type Settings } from '../../config/live.ts';
@@ -214,7 +214,7 @@ export class UsersFile {
     try {
       content = await this.#options.disk.readFile(path);
     } catch (error) {
-      const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
+      const isMissing = codeOf(error) === 'ENOENT';
       const reason = isMissing ? 'No such file or directory' : messageOf(error);
       throw new ReplyError(genericError(`Error loading ACLs, opening file '${path}': ${reason}`));
     }

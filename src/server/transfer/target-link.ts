@@ -2,6 +2,7 @@
  * The connection of one MIGRATE to its target. It sends requests whose replies are single lines, and fails as soon as
  * the target has made no progress for the timeout, or sends anything else. Failures are thrown as ReplyError.
  */
+import { codeOf } from '../../base/errors.ts';
 import type { Connection, ListenOptions, Network, TimerHandle, Timers } from '../../base/platform.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail } from '../../resp/errors.ts';
@@ -45,7 +46,7 @@ export class TargetLink {
     network.connect({ host, port, timeoutMs }).then(
       (connection) => this.#adopt(connection),
       (error: unknown) => {
-        isRefused = error instanceof Error && 'code' in error && error.code === 'ECONNREFUSED';
+        isRefused = codeOf(error) === 'ECONNREFUSED';
         this.close();
       },
     );

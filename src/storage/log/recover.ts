@@ -10,6 +10,7 @@
  *   that is damage.
  * - A segment without a complete flush was preallocated. It contains only zeros, or a torn flush.
  */
+import { codeOf } from '../../base/errors.ts';
 import { copyBytes, equalBytes } from '../../base/bytes.ts';
 import type { GroupId } from '../../base/ids.ts';
 import type { Disk } from '../../base/platform.ts';
@@ -280,7 +281,7 @@ async function readWhole(files: LogFiles, name: string): Promise<Uint8Array> {
   try {
     return await files.disk.readFile(`${files.directory}/${name}`);
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = codeOf(error);
     if (code === 'EIO' || code === 'ENOENT') throw damagedAt(name, 0, `the file cannot be read (${code})`);
     throw error;
   }
