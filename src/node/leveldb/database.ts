@@ -79,10 +79,6 @@ export function openPinnedIterator(database: Database, options: PinnedOptions) {
   }
 }
 
-export function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
-}
-
 function canCompact(database: Level<Uint8Array, Uint8Array>): database is Database {
   return 'compactRange' in database;
 }

@@ -24,7 +24,7 @@
  */
 import { setTimeout } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
-import { KahunaError, messageOf } from '../../base/errors.ts';
+import { codeOf, KahunaError, messageOf } from '../../base/errors.ts';
 import { loadHashes } from '../../base/hashes.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Disk, Platform, ProcessControl } from '../../base/platform.ts';
@@ -44,7 +44,7 @@ import { checkWriteAhead } from '../../storage/data/wal/wal-scanner.ts';
 import { WHOLE_STORE } from '../../storage/space/compactor.ts';
 import { storeFilesMax } from '../descriptors.ts';
 import { lowerCompactionPriority, threadsBeforeFirstDatabase } from '../leveldb/compaction-priority.ts';
-import { type ChainedBatch, codeOf, createDatabase, type Database } from '../leveldb/database.ts';
+import { type ChainedBatch, createDatabase, type Database } from '../leveldb/database.ts';
 import { FileListing } from '../leveldb/file-listing.ts';
 import { HeldFiles } from '../leveldb/held-files.ts';
 import { KeyFilter } from '../leveldb/key-filter.ts';
