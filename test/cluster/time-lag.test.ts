@@ -72,7 +72,12 @@ describe('the lag of partition time', () => {
     }
     assert.deepEqual(written, ['1900\n', '5000\n', '5200\n', '100\n', '7000\n']);
     const next = new TimeLag({ ...host, topology: { others: [] } });
-    await Promise.all([next.load(), member.load()]);
-    assert.deepEqual([next.ms, member.ms], [7_000, 0]);
+    await next.load();
+    assert.equal(next.ms, 7_000);
+    await member.load();
+    await member.close();
+    const singleAgain = new TimeLag({ ...host, topology: { others: [] } });
+    await singleAgain.load();
+    assert.deepEqual([member.ms, singleAgain.ms], [0, 0], 'a start as a member discards the lag');
   });
 });

@@ -40,9 +40,12 @@ export class TimeLag {
   /** At start, before any replica is opened. */
   async load(): Promise<void> {
     const { disk, dataDirectory, topology } = this.#host;
-    if (topology.others.length > 0 || !(await disk.list(dataDirectory)).includes(FILE)) return;
+    if (!(await disk.list(dataDirectory)).includes(FILE)) return;
     const ms = Number((await disk.readFile(`${dataDirectory}/${FILE}`)).toString('latin1'));
-    if (Number.isSafeInteger(ms) && ms > 0) this.#ms = ms;
+    if (!Number.isSafeInteger(ms) || ms <= 0) return;
+    if (topology.others.length === 0) this.#ms = ms;
+    // The lag is outdated from now on, and would lengthen leases if the node became single again.
+    else this.#keep(0);
   }
 
   get ms(): number {
