@@ -235,6 +235,26 @@ describe('a merge', () => {
     await scene.close();
   });
 
+  it('leaves its vote to a node that stops before the decision', async () => {
+    const scene = await Scene.start({ members: THREE, latencyMs: 1 });
+    const { cluster, components } = scene.nodes.get('n3');
+    await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
+    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+    await scene.cluster.time.until(
+      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
+    );
+    for (const other of ['n1', 'n2']) scene.cluster.network.cut(other, 'n3');
+    await scene.cluster.time.until(() => scene.leadersOf(3).length > 0);
+    assert.equal(cluster.engine.replicas.has(3), false);
+    await scene.stop('n3');
+    await scene.stop('n2');
+    scene.cluster.network.healAll();
+    await scene.start('n3');
+    await scene.until('3: 0-16383');
+    assert.deepEqual(await scene.ask(`MGET ${LEFT}k ${RIGHT}k`), ['a', 'b']);
+    await scene.close();
+  });
+
   it('is no obstacle to a first member that has lost its disk, and begins with the first partitions', async () => {
     const scene = await Scene.start({ members: THREE });
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
