@@ -11,11 +11,12 @@ import type { Checker } from './checkers/names.ts';
 import { drawProfile, planOf } from './draw-profile.ts';
 import { areAllHealthy } from './faults/sickness.ts';
 import { checkIndexes } from './indexes.ts';
+import { leftoversOf } from './leftovers.ts';
 import { checkRenamedValues } from './renamed-values.ts';
 import { startNemesis } from './nemesis.ts';
 import { watchPoints } from './points.ts';
 import type { Plan, Profile } from './profile.ts';
-import { areStoresClean, hasStagedFiles, movesReplicas } from './topology.ts';
+import { movesReplicas } from './topology.ts';
 import { createSimStage } from './sim-stage.ts';
 import { watchSleepers } from './quiescence.ts';
 import type { Workload } from './workload.ts';
@@ -63,6 +64,8 @@ const JOIN_SHARE = 0.7;
  * snapshot, because the log has moved on while it installed the first one.
  */
 const REBUILDING_MS = 180_000;
+/** Each search for leftovers reads all records. */
+const LEFTOVERS_POLL_MS = 1_000;
 /** Long, because some workloads read a hundred keys, one after the other. */
 const FINAL_READS_MS = 60_000;
 const COMPARISONS_MAX = 50;
@@ -192,11 +195,19 @@ class Run {
     checkIndexes(world);
     checkRenamedValues(world);
     await this.#within('the change indexes are read', checkChangeIndexes(world));
-    if (world.isGrowing)
-      await this.#within('records that have moved away are deleted', () => areStoresClean(world), REBUILDING_MS);
-    await this.#within('staged snapshots are deleted', () => !hasStagedFiles(world), REBUILDING_MS);
+    await this.#awaitCleanStores();
     await this.#within('sick nodes recover', () => areAllHealthy(world), RECOVERY_MS_MAX + RECOVERY_MS);
     await this.#within('all sentinels name the same master', () => this.#isMasterAgreed());
+  }
+
+  async #awaitCleanStores(): Promise<void> {
+    const world = this.#world;
+    for (let waitedMs = 0; !this.#isBroken; waitedMs += LEFTOVERS_POLL_MS) {
+      const leftovers = leftoversOf(world);
+      if (leftovers.length === 0) return;
+      if (waitedMs < REBUILDING_MS) await world.scheduler.run(LEFTOVERS_POLL_MS);
+      else world.violation('progress', `no progress: leftovers are deleted - ${leftovers.slice(0, 5).join('; ')}`);
+    }
   }
 
   #isMasterAgreed(): boolean {

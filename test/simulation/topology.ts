@@ -1,6 +1,5 @@
 /** The settings of a cluster that changes its topology, and how it must be when it has come to rest. */
 import type { SettingValues } from '../../src/config/settings.ts';
-import { partitionRange } from '../../src/partition/records/ranges.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import type { SimMachine } from '../doubles/sim-platform.ts';
 import type { Profile } from './profile.ts';
@@ -114,23 +113,5 @@ export function isAtRest(world: World): boolean {
       0,
       nodes.map(({ id }) => id),
     )
-  );
-}
-
-/** No machine has records of a partition without having a replica of it. */
-export function areStoresClean(world: World): boolean {
-  return world.machines.every((machine) =>
-    (world.running(machine)?.cluster.partitions() ?? []).every(
-      ({ id, firstSlot: first, lastSlot: last }) =>
-        world.replicaOn(machine, id) !== undefined ||
-        machine.device.volume(partitionRange({ first, last })).records === 0,
-    ),
-  );
-}
-
-export function hasStagedFiles(world: World): boolean {
-  return world.machines.some(
-    (machine) =>
-      world.running(machine) !== undefined && machine.disk.paths().some((path) => path.includes('/snapshots/')),
   );
 }
