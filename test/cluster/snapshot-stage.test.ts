@@ -110,16 +110,6 @@ describe('snapshot stage', () => {
     assert.equal(await scheduler.until(isWhole(new SnapshotStage(disk, '/data', 4))), true);
   });
 
-  it('leaves no file of a group that has left the node, even after a power cut', async () => {
-    const disk = new MemoryDisk({ random: new SeededRandom(1) });
-    const stage = new SnapshotStage(disk, '/data', 4);
-    await write(stage);
-    await stage.discard();
-    await stage.clearDurably();
-    disk.crash('none');
-    assert.deepEqual(disk.paths(), []);
-  });
-
   it('names the missing chunk if a file was deleted', async () => {
     const scheduler = new StepScheduler();
     const disk = new MemoryDisk({ random: new SeededRandom(1), schedule: scheduler.schedule });

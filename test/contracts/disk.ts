@@ -43,6 +43,12 @@ export function diskContract(name: string, createEnvironment: () => Promise<Disk
       assert.deepEqual(await disk.list(directory), ['a', 'b', 'c']);
     });
 
+    it('lists a directory that holds files, once', async () => {
+      await disk.makeDirectory(`${directory}/a/b`);
+      for (const file of ['a/b/c', 'a/d', 'e']) await disk.writeFileAtomically(`${directory}/${file}`, Buffer.of(1));
+      assert.deepEqual(await disk.list(directory), ['a', 'e']);
+    });
+
     it('a file that is written atomically replaces the one before', async () => {
       const path = `${directory}/file`;
       await disk.writeFileAtomically(path, Buffer.from('a long first content'));

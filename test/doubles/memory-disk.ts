@@ -101,8 +101,12 @@ export class MemoryDisk implements Disk {
     return this.#operate('makeDirectory', path, {}, () => undefined);
   }
 
+  /** A directory exists while it holds a file. */
   list(path: string): Promise<string[]> {
-    return this.#operate('list', path, {}, () => this.names(path));
+    return this.#operate('list', path, {}, () => {
+      const inside = [...this.#files.keys()].filter((file) => file.startsWith(`${path}/`));
+      return [...new Set(inside.map((file) => file.slice(path.length + 1).split('/')[0]))].sort();
+    });
   }
 
   readFile(path: string): Promise<Buffer> {

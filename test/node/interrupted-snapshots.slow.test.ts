@@ -87,6 +87,18 @@ describe('a new replica that stops while it installs a snapshot from before a sp
   });
 });
 
+describe('a node that starts', () => {
+  it('deletes the staged files of groups that it does not open', async () => {
+    const scene = await begin(THREE);
+    const { disk } = scene.cluster.machine('n3');
+    await scene.stop('n3');
+    await scene.cluster.finished(disk.writeFileAtomically('/data/snapshots/6/backlog-1-8', Uint8Array.of(1)));
+    await scene.start('n3');
+    assert.deepEqual(disk.names('/data/snapshots/6'), []);
+    await scene.close();
+  });
+});
+
 const checkpointAt = (scene: Scene, name: string) =>
   scene.cluster.finished(scene.nodes.get(name).cluster.engine.checkpointAll());
 

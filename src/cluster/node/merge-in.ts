@@ -197,7 +197,7 @@ export class MergeIn {
     await this.#components.engine.whenFlushed();
     for (const group of groups) {
       const answers = carriedAnswersKey(group);
-      await new SnapshotStage(platform.disk, dataDirectory, group).clearDurably();
+      await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await data.removeGroup(group, [{ start: answers, end: afterRecord(answers) }]);
       this.#components.engine.durable.history.forget(group);
     }

@@ -13,10 +13,12 @@ import type { ReplicaHost } from '../../partition/replica/replica-host.ts';
 import { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { FirstTimeout } from '../../raft/types.ts';
+import { wasInstalling } from '../../storage/data/install.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
 import type { DataStore } from '../../storage/data/types.ts';
 import type { LogCheckpoint, RecoveredGroup } from '../../storage/log/types.ts';
 import type { RaftMessages } from '../members/raft-messages.ts';
+import { groupsWithFiles, SnapshotStage } from '../snapshots/snapshot-stage.ts';
 import { inflightBytesTo } from './inflight-bytes.ts';
 import type { InheritedState } from './inherited-state.ts';
 import { isFrozen, type LocalPlacement, localPlacements } from './local-placements.ts';
@@ -29,10 +31,10 @@ import { ReplicaRemoval } from './replica-removal.ts';
 import { replicaSettings } from './replica-settings.ts';
 import { SplitOff } from './split-off.ts';
 
-/** A node with more replicas than this takes measures so that its startup time does not grow with their number. */
+/** On a node with more replicas than this, the preferred leaders campaign first; see `#firstTimeoutOf`. */
 const FEW_REPLICAS_MAX = 32;
 
-const DELETED_BY_SNAPSHOT = 'a snapshot of the partition that it was split from deletes its records';
+const DELETED_WITH_PARENT = 'its records are deleted with those of the partition that it was split from';
 
 const ALL_SLOTS: SlotSpan = { first: 0, last: SLOT_COUNT - 1 };
 
@@ -95,19 +97,19 @@ export class NodeReplicas {
    * interrupted.
    */
   async openAll(): Promise<void> {
+    const { platform, dataDirectory, data } = this.#options;
     const { quarantine, snapshotInstaller, engine } = this.#components;
     await this.#removal.resume();
     await this.mergeIn.resume();
     const placements = this.#placements();
     this.#placementCount = placements.length;
     const areMany = placements.length > FEW_REPLICAS_MAX;
-    const unstaged = new Set(areMany ? await snapshotInstaller.withoutFiles(placements.map(({ id }) => id)) : []);
+    const staged = await groupsWithFiles(platform.disk, dataDirectory);
     for (const placement of placements) {
       if (this.#mayHaveSpread(placement)) this.#postponed.add(placement.id);
       if (this.#postponed.has(placement.id) || this.#isOccupied(placement)) continue;
-      const installed = unstaged.has(placement.id)
-        ? undefined
-        : await snapshotInstaller.resume(placement.id, placement.slots);
+      const mayResume = staged.delete(placement.id) || wasInstalling(data, placement.id);
+      const installed = mayResume ? await snapshotInstaller.resume(placement.id, placement.slots) : undefined;
       // The installation has replaced the damaged data.
       if (installed !== undefined) quarantine.end(placement.id);
       const formerSlots = installed === undefined ? undefined : this.#slotsAtCheckpoint(placement.id);
@@ -116,6 +118,8 @@ export class NodeReplicas {
       if (formerSlots !== undefined) this.missedSplits.slotsGivenUp(replica, formerSlots.last);
       engine.add(replica);
     }
+    // The other groups have left this node, or are opened later and then resume no installation.
+    for (const group of staged) await new SnapshotStage(platform.disk, dataDirectory, group).clear();
     this.#mayReleaseLog();
   }
 
@@ -225,7 +229,7 @@ export class NodeReplicas {
       if (group <= installing || engine.replicas.has(group)) continue;
       // A group without a checkpoint has no records yet, and gets a snapshot in any case.
       if (this.#options.raftLog.recovered.get(group)?.checkpoint.index === 0) continue;
-      await quarantine.mark(group, DELETED_BY_SNAPSHOT);
+      await quarantine.mark(group, DELETED_WITH_PARENT);
       // Otherwise the store would still report the state of the deleted records.
       await this.#options.data.removeGroup(group, []);
     }
@@ -273,7 +277,7 @@ export class NodeReplicas {
     const hasLog = hasTakenPart(raftLog.recovered.get(group));
     // Its records were deleted with those of the other partition, unless that one was split here.
     const isLost = isLate && hasLog && begun === undefined;
-    const quarantine = isLost ? DELETED_BY_SNAPSHOT : this.#components.quarantine.reasonOf(group);
+    const quarantine = isLost ? DELETED_WITH_PARENT : this.#components.quarantine.reasonOf(group);
     const stored = openGroup({
       group,
       node,

@@ -155,7 +155,7 @@ export class ReplicaRemoval {
       raftLog.stageRemoval(group);
       const answers = carriedAnswersKey(group);
       await data.removeGroup(group, [partitionRange(slots), { start: answers, end: afterRecord(answers) }]);
-      await new SnapshotStage(platform.disk, dataDirectory, group).clearDurably();
+      await new SnapshotStage(platform.disk, dataDirectory, group).clear();
       await quarantine.forget(group);
       engine.durable.history.forget(group);
     }

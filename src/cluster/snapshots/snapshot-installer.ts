@@ -16,7 +16,6 @@ import type { Engine } from '../../partition/replica/engine.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Message } from '../../raft/types.ts';
-import { wasInstalling } from '../../storage/data/install.ts';
 import type { LogCheckpoint } from '../../storage/log/types.ts';
 import type { SnapshotSize } from '../../storage/space/disk-space.ts';
 import type { Channel } from '../../transport/channel.ts';
@@ -270,16 +269,6 @@ export class SnapshotInstaller implements SnapshotDestination {
     await new Promise<void>((resolve) => continueFrom(checkpoint, decodePartitionState(checkpoint.state), resolve));
     await stage.discard();
     return checkpoint;
-  }
-
-  /**
-   * The groups for which `resume` has nothing to do, because they have neither staged files nor an interrupted
-   * installation. Asks the disk about all at once.
-   */
-  async withoutFiles(groups: readonly GroupId[]): Promise<readonly GroupId[]> {
-    const areEmpty = await Promise.all(groups.map((group) => this.#stage(group).isEmpty()));
-    const { data } = this.#options.engine.durable;
-    return groups.filter((group, i) => areEmpty[i] === true && !wasInstalling(data, group));
   }
 
   /** At start: finishes an installation that was interrupted, and deletes incomplete snapshots. */

@@ -15,7 +15,7 @@
  */
 import { ByteReader, ByteWriter, getU32, putU32 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
-import { codeOf, KahunaError } from '../../base/errors.ts';
+import { KahunaError } from '../../base/errors.ts';
 import type { GroupId } from '../../base/ids.ts';
 import { decode, encode } from '../../base/schema.ts';
 import type { RawRecord } from '../../storage/data/types.ts';
@@ -28,6 +28,7 @@ import {
   type SnapshotHeader,
 } from './snapshot-format.ts';
 
+const DIRECTORY = 'snapshots';
 const WHOLE = 'whole';
 const CHECKSUM_BYTES = 4;
 
@@ -37,24 +38,12 @@ export class SnapshotStage {
 
   constructor(disk: WholeFiles, dataDirectory: string, group: GroupId) {
     this.#disk = disk;
-    this.#directory = `${dataDirectory}/snapshots/${group}`;
-  }
-
-  async isEmpty(): Promise<boolean> {
-    return (await this.#disk.list(this.#directory)).length === 0;
+    this.#directory = `${dataDirectory}/${DIRECTORY}/${group}`;
   }
 
   /** Deletes all files, including those of backlogs. */
   async clear(): Promise<void> {
     await this.#remove(await this.#disk.list(this.#directory));
-  }
-
-  /** For a group that leaves this node. No later start clears its files, so a power cut must not bring any back. */
-  async clearDurably(): Promise<void> {
-    await this.clear();
-    await this.#disk.syncDirectory(this.#directory).catch((error: unknown) => {
-      if (codeOf(error) !== 'ENOENT') throw error;
-    });
   }
 
   /** Deletes the snapshot, including its temporary files. */
@@ -135,6 +124,14 @@ export class SnapshotStage {
   #damaged(name: string, how: string): KahunaError<'SNAPSHOT_DAMAGED'> {
     return new KahunaError('SNAPSHOT_DAMAGED', `${name} of a staged snapshot in ${this.#directory} ${how}`);
   }
+}
+
+/** The groups that have files. Empty directories are never deleted, so they may be many, and are read at once. */
+export async function groupsWithFiles(disk: WholeFiles, dataDirectory: string): Promise<Set<GroupId>> {
+  const directory = `${dataDirectory}/${DIRECTORY}`;
+  const groups = (await disk.list(directory)).filter((name) => /^\d+$/.test(name));
+  const files = await Promise.all(groups.map((group) => disk.list(`${directory}/${group}`)));
+  return new Set(groups.filter((_, i) => files[i]?.length !== 0).map(Number));
 }
 
 function withChecksum(payload: Uint8Array): Uint8Array {
