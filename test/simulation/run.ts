@@ -206,7 +206,7 @@ class Run {
       const leftovers = leftoversOf(world);
       if (leftovers.length === 0) return;
       if (waitedMs < REBUILDING_MS) await world.scheduler.run(LEFTOVERS_POLL_MS);
-      else world.violation('progress', `no progress: leftovers are deleted - ${leftovers.slice(0, 5).join('; ')}`);
+      else world.violation('progress', `no progress: still not deleted: ${leftovers.slice(0, 5).join('; ')}`);
     }
   }
 
