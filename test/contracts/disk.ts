@@ -43,7 +43,7 @@ export function diskContract(name: string, createEnvironment: () => Promise<Disk
       assert.deepEqual(await disk.list(directory), ['a', 'b', 'c']);
     });
 
-    it('lists a directory that holds files, once', async () => {
+    it('lists each subdirectory once', async () => {
       await disk.makeDirectory(`${directory}/a/b`);
       for (const file of ['a/b/c', 'a/d', 'e']) await disk.writeFileAtomically(`${directory}/${file}`, Buffer.of(1));
       assert.deepEqual(await disk.list(directory), ['a', 'e']);

@@ -235,7 +235,7 @@ describe('a merge', () => {
     await scene.close();
   });
 
-  it('leaves its vote to a node that stops before the decision', async () => {
+  it('lets a node that stops before the decision keep its vote', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
     const { cluster, components } = scene.nodes.get('n3');
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);

@@ -8,8 +8,8 @@
  * Idea: the file `time-lag` contains the lag in ms, and the next start subtracts it from the wall clock. It changes in
  * the same steps as the times that clients see (wall-time.ts), so that EXPIRETIME is the same after a restart.
  *
- * Members of a cluster store no lag, because they tell each other the time. A restart of all nodes brings partitions
- * with very different times together again.
+ * Members of a cluster store no lag, and discard an earlier one, because they tell each other the time. A restart of
+ * all nodes brings partitions with very different times together again.
  */
 import type { Logger } from '../../base/log.ts';
 import type { Disk } from '../../base/platform.ts';
@@ -65,7 +65,7 @@ export class TimeLag {
     this.#writing = this.#writing
       .then(() => disk.writeFileAtomically(`${dataDirectory}/${FILE}`, Buffer.from(`${ms}\n`)))
       .catch((error: unknown) => {
-        log.warn('the lag of partition time was not stored: a restart may shorten leases', {
+        log.warn('the lag of partition time was not stored: a restart may change the length of leases', {
           ms,
           error: String(error),
         });
