@@ -88,13 +88,15 @@ describe('a new replica that stops while it installs a snapshot from before a sp
 });
 
 describe('a node that starts', () => {
-  it('deletes the staged files of groups that it does not open', async () => {
-    const scene = await begin(THREE);
+  it('deletes the staged files of a group that has left it, and no files of the operator', async () => {
+    const scene = await Scene.start({ members: THREE });
     const { disk } = scene.cluster.machine('n3');
+    await scene.merge();
     await scene.stop('n3');
-    await scene.cluster.finished(disk.writeFileAtomically('/data/snapshots/6/backlog-1-8', Uint8Array.of(1)));
+    for (const file of ['2/backlog-1-8', '20300101/dump.rdb'])
+      await scene.cluster.finished(disk.writeFileAtomically(`/data/snapshots/${file}`, Uint8Array.of(1)));
     await scene.start('n3');
-    assert.deepEqual(disk.names('/data/snapshots/6'), []);
+    assert.deepEqual([disk.names('/data/snapshots/2'), disk.names('/data/snapshots/20300101')], [[], ['dump.rdb']]);
     await scene.close();
   });
 });
@@ -263,8 +265,12 @@ describe('a split that is applied again after a power cut', () => {
     const holding = holdInstallation(scene, 'n3', 2);
     scene.cluster.network.healAll();
     await (await holding)();
-    scene.cluster.machine('n3').bootId = 'next';
+    const machine = scene.cluster.machine('n3');
+    machine.bootId = 'next';
+    await scene.cluster.finished(machine.disk.writeFileAtomically('/data/snapshots/2/backlog-1-8', Uint8Array.of(1)));
     await scene.start('n3');
+    const files = machine.disk.names('/data/snapshots/2');
+    assert.deepEqual([files.includes('whole'), files.includes('backlog-1-8')], [true, false], 'recover needs the copy');
     await scene.cluster.time.until(() => scene.replicaAt('n3', 2) !== undefined);
     // Otherwise a leader that still has the whole log would send it, and the records from before would be missing.
     assert.equal(scene.replicaAt('n3', 2).isQuarantined, true);

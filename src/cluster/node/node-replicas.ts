@@ -94,17 +94,18 @@ export class NodeReplicas {
 
   /**
    * Opens the replicas that the topology assigns to this node. Finishes installations first that a crash has
-   * interrupted.
+   * interrupted, and deletes the staged files that are no longer needed.
    */
   async openAll(): Promise<void> {
-    const { platform, dataDirectory, data } = this.#options;
+    const { platform, dataDirectory, data, topology } = this.#options;
     const { quarantine, snapshotInstaller, engine } = this.#components;
     await this.#removal.resume();
     await this.mergeIn.resume();
     const placements = this.#placements();
     this.#placementCount = placements.length;
     const areMany = placements.length > FEW_REPLICAS_MAX;
-    const staged = await groupsWithFiles(platform.disk, dataDirectory);
+    const groups = new Set([...placements.map(({ id }) => id), ...topology.list.replicas.map((_, i) => i + 1)]);
+    const staged = await groupsWithFiles(platform.disk, dataDirectory, [...groups]);
     for (const placement of placements) {
       if (this.#mayHaveSpread(placement)) this.#postponed.add(placement.id);
       if (this.#postponed.has(placement.id) || this.#isOccupied(placement)) continue;
@@ -118,8 +119,12 @@ export class NodeReplicas {
       if (formerSlots !== undefined) this.missedSplits.slotsGivenUp(replica, formerSlots.last);
       engine.add(replica);
     }
-    // The other groups have left this node, or are opened later and then resume no installation.
-    for (const group of staged) await new SnapshotStage(platform.disk, dataDirectory, group).clear();
+    // The remaining groups have left this node, or are opened later.
+    for (const group of staged) {
+      const stage = new SnapshotStage(platform.disk, dataDirectory, group);
+      // Until a half-installed replica is rebuilt, its snapshot may be the only copy for a disaster recovery.
+      await (wasInstalling(data, group) ? stage.discardBacklogs() : stage.clear());
+    }
     this.#mayReleaseLog();
   }
 

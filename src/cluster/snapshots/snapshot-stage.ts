@@ -48,8 +48,11 @@ export class SnapshotStage {
 
   /** Deletes the snapshot, including its temporary files. */
   async discard(): Promise<void> {
-    const names = await this.#disk.list(this.#directory);
-    await this.#remove(names.filter((name) => name.startsWith(WHOLE) || name.startsWith('part-')));
+    await this.#remove((await this.#disk.list(this.#directory)).filter(isOfSnapshot));
+  }
+
+  async discardBacklogs(): Promise<void> {
+    await this.#remove((await this.#disk.list(this.#directory)).filter((name) => !isOfSnapshot(name)));
   }
 
   async #remove(names: readonly string[]): Promise<void> {
@@ -126,12 +129,21 @@ export class SnapshotStage {
   }
 }
 
-/** The groups that have files. Empty directories are never deleted, so they may be many, and are read at once. */
-export async function groupsWithFiles(disk: WholeFiles, dataDirectory: string): Promise<Set<GroupId>> {
+/** Those of the groups that have files. Empty directories stay, so there may be many, which are listed concurrently. */
+export async function groupsWithFiles(
+  disk: WholeFiles,
+  dataDirectory: string,
+  groups: readonly GroupId[],
+): Promise<Set<GroupId>> {
   const directory = `${dataDirectory}/${DIRECTORY}`;
-  const groups = (await disk.list(directory)).filter((name) => /^\d+$/.test(name));
-  const files = await Promise.all(groups.map((group) => disk.list(`${directory}/${group}`)));
-  return new Set(groups.filter((_, i) => files[i]?.length !== 0).map(Number));
+  const names = new Set(await disk.list(directory));
+  const present = groups.filter((group) => names.has(String(group)));
+  const files = await Promise.all(present.map((group) => disk.list(`${directory}/${group}`)));
+  return new Set(present.filter((_, i) => files[i]?.length !== 0));
+}
+
+function isOfSnapshot(name: string): boolean {
+  return name.startsWith(WHOLE) || name.startsWith('part-');
 }
 
 function withChecksum(payload: Uint8Array): Uint8Array {
