@@ -10,6 +10,7 @@ import { ResidentTable } from '../../../src/partition/evaluate/cache/resident.ts
 import { LocalParticipants } from '../../../src/partition/evaluate/local-participants.ts';
 import { KeyWaits } from '../../../src/partition/leader/waiting/key-waits.ts';
 import { RequestRunner } from '../../../src/partition/leader/request-runner.ts';
+import { SweptKeys } from '../../../src/partition/leader/swept-keys.ts';
 import type { Participant } from '../../../src/partition/records/key-locks.ts';
 import { ElementTable, ORDER_END } from '../../../src/values/collections/element-table.ts';
 import { LargeCollection } from '../../../src/values/collections/large.ts';
@@ -293,6 +294,13 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     name: 'the sweeper deletes the elements of a collection that has just been renamed',
     plant: sweepsMovedElements,
     options: aimed({ ...hashing, workloads: ['pool'], faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
+    caughtBy: 'progress',
+  },
+  {
+    name: 'the sweeper leaves the elements of deleted collections',
+    plant: () =>
+      method(SweptKeys.prototype, 'sweep', () => () => ({ count: 0, mayHoldExpired: false, areLasting: true })),
+    options: aimed({ ...hashing, workloads: ['members'], faults: [], faultTimeMs: 4_000 }),
     caughtBy: 'progress',
   },
   {
