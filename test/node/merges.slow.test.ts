@@ -11,6 +11,12 @@ import { method } from '../simulation/planted/patch.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import { answersIn } from '../support/answers.ts';
 
+async function mergeUntilPrepared(scene: Scene, name: string): Promise<void> {
+  const { mergeIn } = scene.nodes.get(name).components.replicas;
+  await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+  await scene.cluster.time.until(() => mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared);
+}
+
 describe('a merge', () => {
   for (const members of [['n1'], THREE]) {
     it(`keeps keys, locks, sequences and the held past of ${members.length} nodes, also over a restart`, async () => {
@@ -204,11 +210,8 @@ describe('a merge', () => {
 
   it('rebuilds the new replica on a node where one of the partitions turns out damaged after the node has prepared', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    const { cluster, components } = scene.nodes.get('n3');
-    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
-    await scene.cluster.time.until(
-      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
-    );
+    const { cluster } = scene.nodes.get('n3');
+    await mergeUntilPrepared(scene, 'n3');
     cluster.engine.replicas.get(2).replacement.quarantine('by the test');
     await scene.until('3: 0-16383');
     await scene.untilLogged('n3 info this replica was rebuilt');
@@ -220,12 +223,9 @@ describe('a merge', () => {
 
   it('keeps the records at a node that has prepared, however late that node replaces its replicas', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    const { cluster, components } = scene.nodes.get('n3');
+    const { cluster } = scene.nodes.get('n3');
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
-    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
-    await scene.cluster.time.until(
-      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
-    );
+    await mergeUntilPrepared(scene, 'n3');
     const goOn = method(MergeIn.prototype, 'look', () => () => undefined);
     await scene.cluster.time.pass(5_000).finally(goOn);
     assert.deepEqual([...cluster.engine.replicas.keys()], [0, 1, 2]);
@@ -237,12 +237,9 @@ describe('a merge', () => {
 
   it('lets a node that stops before the decision keep its vote', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 1 });
-    const { cluster, components } = scene.nodes.get('n3');
+    const { cluster } = scene.nodes.get('n3');
     await scene.ask(`MSET ${LEFT}k a ${RIGHT}k b`);
-    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
-    await scene.cluster.time.until(
-      () => components.replicas.mergeIn.stageOf({ left: 1, right: 2, to: 3 }) === MERGE_STAGES.prepared,
-    );
+    await mergeUntilPrepared(scene, 'n3');
     for (const other of ['n1', 'n2']) scene.cluster.network.cut(other, 'n3');
     await scene.cluster.time.until(() => scene.leadersOf(3).length > 0);
     assert.equal(cluster.engine.replicas.has(3), false);
