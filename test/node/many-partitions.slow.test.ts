@@ -72,7 +72,8 @@ describe('nodes with many partitions', () => {
       ...quick,
       list: async (path) => {
         if (path.includes('/snapshots/')) await new Promise<void>((resolve) => world.time.after(listMs, resolve));
-        return quick.list(path);
+        // A real disk keeps the empty directories of earlier snapshots.
+        return path === '/data/snapshots' ? Array.from({ length: 30 }, (_, i) => String(i)) : quick.list(path);
       },
     };
     await close(world, await start(world, ['n1']));
