@@ -43,8 +43,8 @@ import { historyStart, putHistoryStart } from './versions.ts';
 export interface SupersededVersions {
   /** `isExact`: the replaced version has the timestamp `change.replaces`; otherwise that or an earlier one. */
   add(change: RecordChange, isExact: boolean): void;
-  /** The history of the record begins with this change; `isMarked`: it already had a mark of its own. */
-  begins(change: RecordChange, isMarked: boolean): void;
+  /** The history of the record begins with this change. */
+  begins(change: RecordChange): void;
 }
 
 export class History {
@@ -237,10 +237,9 @@ export class History {
 
   /** During a replay, the store may already have this mark or a later one. */
   #begin(batch: StoreBatch, change: RecordChange): void {
-    const present = historyStart(this.#store, change.key);
-    if (present >= change.timestamp) return;
+    if (historyStart(this.#store, change.key) >= change.timestamp) return;
     putHistoryStart(batch, change.key, change.timestamp);
-    this.#superseded.begins(change, present > 0);
+    this.#superseded.begins(change);
   }
 
   /**

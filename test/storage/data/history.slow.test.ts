@@ -4,7 +4,14 @@
  */
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../../src/base/errors.ts';
-import { encodeVersionKey, slotRange } from '../../../src/storage/data/keys.ts';
+import { SLOT_COUNT } from '../../../src/base/ids.ts';
+import {
+  decodeRecordKey,
+  encodeVersionKey,
+  isHistoryStart,
+  slotOfRecord,
+  slotRange,
+} from '../../../src/storage/data/keys.ts';
 import { readAt, readVersions } from '../../../src/storage/data/past-records.ts';
 import { sealRecord } from '../../../src/storage/data/records.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
@@ -231,6 +238,28 @@ describe('data store: history', () => {
       assert.equal(versions, records);
       await model.checkHistory();
     }));
+
+  for (const queuedKeysMax of [2, 1_000]) {
+    it(`nor does it leave the mark of a shortened history, with room for ${queuedKeysMax} marks in memory`, () =>
+      withSeeds(4_100, 40, async (seed) => {
+        const model = new Model(seed, 2);
+        const options = { garbageLimits: { supersededCountMax: 1_000, tombstoneCountMax: 1_000, queuedKeysMax } };
+        model.startChance = 0.2;
+        model.policy = { ...ON, versionsMax: model.random.below(3) };
+        await model.open(options);
+        for (let round = 0; round < 4; round++) {
+          if (round === 2 && seed % 2 === 0) await model.crash('process', options);
+          const floor = model.clock;
+          await model.scramble(60);
+          await model.applyEverything();
+          await collectAll(model, floor);
+        }
+        await collectAll(model, model.clock);
+        const stored = model.node.device.keys().filter((one) => slotOfRecord(one) < SLOT_COUNT);
+        const marks = stored.map(decodeRecordKey).filter(({ version }) => isHistoryStart(version ?? 0));
+        assert.deepEqual(marks, []);
+      }));
+  }
 
   it('switched off, it leaves no version but a deletion here and there, however much is written meanwhile', () =>
     withSeeds(5_100, 20, async (seed) => {

@@ -127,7 +127,7 @@ export class Garbage implements SupersededVersions {
   ) {
     this.#store = store;
     this.#limits = limits;
-    this.#trims = new Trims(store, { ...TRIM_LIMITS, ...limits });
+    this.#trims = new Trims(store, { ...TRIM_LIMITS, ...limits }, (start) => this.#forget(start, start));
     this.#ranges = new RangeSweeps(store);
   }
 
@@ -156,8 +156,8 @@ export class Garbage implements SupersededVersions {
     });
   }
 
-  begins(change: RecordChange, isMarked: boolean): void {
-    this.#trims.begins(copyBytes(change.key), { start: change.timestamp, isMarked });
+  begins(change: RecordChange): void {
+    this.#trims.begins(copyBytes(change.key), change.timestamp);
   }
 
   /**

@@ -65,7 +65,7 @@ export interface SweepFindings {
   readonly deletedCount: number;
   /** Tombstones at or below the floor that are lone, or will be soon. The receiver may keep their keys. */
   readonly tombstones: readonly { readonly key: Uint8Array; readonly timestamp: Timestamp }[];
-  /** Keys that got a mark in this chunk, with the timestamp in it. The receiver may keep them. */
+  /** Keys that got a mark or a later one in this chunk, with the timestamp in it. The receiver may keep them. */
   readonly marked: readonly KeyStart[];
   readonly isEnd: boolean;
   /** Smallest timestamp at which a version that this scan kept becomes garbage. */
@@ -277,7 +277,7 @@ export class Sweep {
     const start = Math.max(this.#keyStart, present);
     putHistoryStart(batch, this.#keyRecord, start);
     this.leaves(start);
-    if (present === 0) this.#marked.push({ key: copyBytes(this.#keyRecord), start });
+    if (start > present) this.#marked.push({ key: copyBytes(this.#keyRecord), start });
   }
 
   /** The timestamp at which the newest version superseded this first older one; undefined if this one is its copy. */

@@ -14,7 +14,7 @@
  * Held versions are not deleted: the mark of a key with too many versions never passes the held floor.
  *
  * A mark is written before the deletions that it causes, or in the same batch. When the store's floor has passed a
- * mark, the mark is deleted. At most one mark per key is remembered for that; the sweep finds forgotten ones.
+ * mark, the mark is deleted. Every mark that is written is either remembered for that, or left to the sweep.
  */
 import type { Timestamp } from '../../../base/ids.ts';
 import { assert } from '../../../base/assert.ts';
@@ -64,17 +64,19 @@ export class Trims {
   readonly #queue = new Map<string, Trim>();
   /** The trim in progress. */
   #sweep: Sweep | null = null;
-  /** Marks to be deleted once the floor has passed them. */
-  #marks: KeyStart[] = [];
+  /** Marks to be deleted once the floor has passed them, keyed like `#changes`, in the order of their last write. */
+  readonly #marks = new Map<string, KeyStart>();
+  readonly #leaveToSweep: (garbageAt: Timestamp) => void;
   /** There may be a key with too many versions that is neither counted nor queued. */
   #isForgetful = false;
   /** Changes since the last complete sweep began. */
   #changeCount = 0;
   #changesAtLastCall = 0;
 
-  constructor(store: KeyValueStore, limits: TrimLimits) {
+  constructor(store: KeyValueStore, limits: TrimLimits, leaveToSweep: (garbageAt: Timestamp) => void) {
     this.#store = store;
     this.#limits = limits;
+    this.#leaveToSweep = leaveToSweep;
   }
 
   setVersionsMax(versionsMax: number): void {
@@ -89,7 +91,7 @@ export class Trims {
     this.#changes.clear();
     this.#queue.clear();
     this.#sweep = null;
-    this.#marks = [];
+    this.#marks.clear();
     this.#isForgetful = this.#versionsMax !== Number.POSITIVE_INFINITY;
   }
 
@@ -115,10 +117,10 @@ export class Trims {
     }
   }
 
-  /** The history of a key begins at `start`; `isMarked`: it already had a mark. Keeps `key`. */
-  begins(key: Uint8Array, { start, isMarked }: { readonly start: Timestamp; readonly isMarked: boolean }): void {
+  /** The history of a key begins at `start`. Keeps `key`. */
+  begins(key: Uint8Array, start: Timestamp): void {
     this.#add(key, start);
-    if (!isMarked) this.#rememberMark({ key, start });
+    this.#rememberMark({ key, start });
   }
 
   /** These keys have a new mark. Keeps them. */
@@ -198,21 +200,32 @@ export class Trims {
   }
 
   #rememberMark(mark: KeyStart): void {
-    if (this.#marks.length < this.#limits.queuedKeysMax && mayBeRemembered(mark.key)) this.#marks.push(mark);
+    const name = latin1Of(mark.key);
+    this.#marks.delete(name);
+    if (this.#marks.size < this.#limits.queuedKeysMax && mayBeRemembered(mark.key)) this.#marks.set(name, mark);
+    else this.#leaveToSweep(mark.start);
+  }
+
+  #dueMarks(floor: Timestamp): readonly KeyStart[] {
+    const due: KeyStart[] = [];
+    for (const mark of this.#marks.values()) {
+      if (mark.start > floor || due.length === MARKS_PER_BATCH) break;
+      due.push(mark);
+    }
+    return due;
   }
 
   /** Deletes marks that are not later than the store's own floor. */
   async #dropMarks(history: History, budget: StepBudget, write: WriteDeletions): Promise<void> {
     while (budget.left > 0) {
-      const first = this.#marks[0];
-      if (first === undefined || first.start > history.floor) return;
-      if (this.#store.hasSlowReads) {
-        const next = this.#marks.slice(0, MARKS_PER_BATCH);
-        await Promise.all(next.map(({ key }) => this.#store.prefetch(encodeHistoryStartKey(key))));
-      }
+      const due = this.#dueMarks(history.floor);
+      if (due.length === 0) return;
+      for (const { key } of due) this.#marks.delete(latin1Of(key));
+      if (this.#store.hasSlowReads)
+        await Promise.all(due.map(({ key }) => this.#store.prefetch(encodeHistoryStartKey(key))));
       const batch = this.#store.batch();
       let count = 0;
-      for (const mark of this.#marks.splice(0, MARKS_PER_BATCH)) {
+      for (const mark of due) {
         budget.left--;
         const present = historyStart(this.#store, mark.key);
         if (present > history.floor) this.#rememberMark({ key: mark.key, start: present });
