@@ -181,7 +181,8 @@ class Run {
       () => {
         isFinished = true;
       },
-      (error: unknown) => world.violation('progress', `after the run: ${String(error)}`),
+      (error: unknown) =>
+        world.violation('progress', `after the run: ${error instanceof Error ? error.stack : String(error)}`),
     );
     if (!(await this.#within('the final reads are answered', () => isFinished, FINAL_READS_MS))) return;
     await finished;

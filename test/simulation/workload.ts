@@ -158,6 +158,11 @@ export class Actor {
     if (idleLeftMs > 0) await this.stage.sleep(idleLeftMs);
     return !this.stage.isStopping;
   }
+
+  /** Repeats an idempotent request that the rest of the workload needs, until it is answered or the run is stopping. */
+  async prepare(...request: Request): Promise<void> {
+    while ((await this.call(...request)).outcome.kind !== 'ok') if (!(await this.think())) return;
+  }
 }
 
 /** Waits before a command that locks all partitions. */

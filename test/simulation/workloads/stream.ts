@@ -88,7 +88,7 @@ export class StreamWorkload implements Workload {
   }
 
   async #consume(actor: Actor): Promise<void> {
-    for (const stream of STREAMS) await actor.call('XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
+    for (const stream of STREAMS) await actor.prepare('XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
     while (await actor.think()) {
       const [count, waitMs] = [1 + actor.random.below(COUNT_MAX), 1 + actor.random.below(WAIT_MAX_MS)];
       const reader = ['GROUP', GROUP, actor.name, 'COUNT', count, 'BLOCK', waitMs] as const;
@@ -137,7 +137,7 @@ export class StreamWorkload implements Workload {
     const actor = new Actor(this.#stage, 'stream-final');
     const found: Found[] = [];
     for (const stream of STREAMS) {
-      await actor.call('XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
+      await mustRead(actor, 'XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
       const entries = (await mustRead(actor, 'XRANGE', stream, '-', '+')).reply as readonly Entry[];
       const { reply } = await mustRead(actor, 'XPENDING', stream, GROUP, '-', '+', 1_000_000);
       const pending = new Set((reply as readonly (readonly Reply[])[]).map(([id]) => `${stream} ${String(id)}`));

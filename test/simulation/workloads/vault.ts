@@ -48,14 +48,16 @@ export class VaultWorkload implements Workload {
   async #putTokens(): Promise<void> {
     const actor = new Actor(this.#stage, 'vault-tokens');
     for (const set of SETS) {
-      const { outcome } = await actor.call('SADD', set, ...FILLING, ...(set === SETS[0] ? TOKENS : []));
+      const put = () => actor.call('SADD', set, ...FILLING, ...(set === SETS[0] ? TOKENS : []));
+      let { outcome } = await put();
+      while (outcome.kind === 'failed' && (await actor.think())) ({ outcome } = await put());
       if (outcome.kind !== 'ok') return;
     }
     this.#areTokensThere = true;
   }
 
   async #run(actor: Actor): Promise<void> {
-    for (const hash of HASHES) await actor.call('HSET', hash, ...FILLING.flatMap((field) => [field, 0]));
+    for (const hash of HASHES) await actor.prepare('HSET', hash, ...FILLING.flatMap((field) => [field, 0]));
     while (await actor.think()) {
       const kind = actor.random.below(this.#areTokensThere ? 7 : 4);
       if (kind === 0) await this.#total(actor);
