@@ -5,7 +5,7 @@
  * versions. Keeping them costs a second put per change, so history can be switched on and off while the node runs:
  *
  * - `off`: only the newest version is written. Only timestamps at or after the last commit can be read. The disk has no
- *   older versions, except tombstones with nothing older under them (harmless).
+ *   older versions, except tombstones, which hide nothing (harmless).
  * - `on`: each change also writes its own copy under its timestamp; a deletion writes a tombstone. So every version is
  *   written by the log entry that created it, and replaying the log restores it. That is why the *new* version is
  *   copied and not the replaced one, which may be lost completely after a power cut. The price is that the newest
@@ -161,7 +161,9 @@ export class History {
   /** Adds to `batch` the older versions that the changes of one call of `apply` leave for historical reads. */
   addVersions(batch: StoreBatch, changes: readonly RecordChange[]): void {
     if (this.#mode === 'off') return;
+    let oldest = Number.POSITIVE_INFINITY;
     for (const change of changes) {
+      oldest = Math.min(oldest, change.timestamp);
       if (change.sealed === null) this.#putTombstone(batch, change);
       else if (this.#mode === 'on') batch.put(encodeVersionKey(change.key, change.timestamp), change.sealed);
       if (this.#mode === 'draining') continue;
@@ -174,13 +176,15 @@ export class History {
       this.#copies.addTo(batch, change.key, this.#floor);
       if (change.isReplacedUnknown === true && isKeyRecord(change.key)) {
         this.#replaceUnknown(batch, change);
+        // The flush may have left a version of this batch, which the store does not have yet.
+        if (oldest <= change.replaces) this.#superseded.add(change, false);
         continue;
       }
-      const isSecond = change.replaces === change.timestamp;
-      const isExact = !isSecond && isKeyRecord(change.key);
+      const isKey = isKeyRecord(change.key);
+      const isSecond = isKey && change.replaces === change.timestamp;
       if (this.#mayCopy(change)) this.#keepReplaced(batch, change);
-      // The second change of a record in one transaction has overwritten the version of the first one.
-      if (!isSecond || change.sealed === null) this.#superseded.add(change, isExact);
+      // The second change of a key in one transaction has overwritten the version of the first one.
+      if (!isSecond || change.sealed === null) this.#superseded.add(change, isKey && !isSecond);
     }
   }
 
@@ -242,10 +246,7 @@ export class History {
     this.#superseded.begins(change);
   }
 
-  /**
-   * Handles a version that FLUSHDB or FLUSHALL left under the key, if there is one. (The sweep handles an earlier
-   * change in the same batch.)
-   */
+  /** Handles a version that FLUSHDB or FLUSHALL left under the key, if there is one. */
   #replaceUnknown(batch: StoreBatch, change: RecordChange): void {
     const sealed = this.#store.getSync(change.key);
     if (sealed === undefined) return;

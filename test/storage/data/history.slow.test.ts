@@ -7,13 +7,14 @@ import { KahunaError } from '../../../src/base/errors.ts';
 import { SLOT_COUNT } from '../../../src/base/ids.ts';
 import {
   decodeRecordKey,
+  encodePageKey,
   encodeVersionKey,
   isHistoryStart,
   slotOfRecord,
   slotRange,
 } from '../../../src/storage/data/keys.ts';
 import { readAt, readVersions } from '../../../src/storage/data/past-records.ts';
-import { sealRecord } from '../../../src/storage/data/records.ts';
+import { isTombstone, sealRecord } from '../../../src/storage/data/records.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
 import { drainPromises, StepScheduler } from '../../doubles/stepping.ts';
 import { Model } from './model.ts';
@@ -240,26 +241,67 @@ describe('data store: history', () => {
     }));
 
   for (const queuedKeysMax of [2, 1_000]) {
-    it(`nor does it leave the mark of a shortened history, with room for ${queuedKeysMax} marks in memory`, () =>
-      withSeeds(4_100, 40, async (seed) => {
+    it(`it leaves no mark and no discarded value of a shortened history, with room for ${queuedKeysMax} keys in memory`, () =>
+      withSeeds(4_100, 60, async (seed) => {
         const model = new Model(seed, 2);
+        // Without overflows of these lists, no sweep finds what the collector has missed.
         const options = { garbageLimits: { supersededCountMax: 1_000, tombstoneCountMax: 1_000, queuedKeysMax } };
         model.startChance = 0.2;
         model.policy = { ...ON, versionsMax: model.random.below(3) };
         await model.open(options);
         for (let round = 0; round < 4; round++) {
           if (round === 2 && seed % 2 === 0) await model.crash('process', options);
-          const floor = model.clock;
+          const before = model.clock;
           await model.scramble(60);
           await model.applyEverything();
-          await collectAll(model, floor);
+          await collectAll(model, seed % 3 === 0 ? model.clock : before);
         }
         await collectAll(model, model.clock);
         const stored = model.node.device.keys().filter((one) => slotOfRecord(one) < SLOT_COUNT);
         const marks = stored.map(decodeRecordKey).filter(({ version }) => isHistoryStart(version ?? 0));
         assert.deepEqual(marks, []);
+        // After a restart, one tombstone may stay under a key that was set again, until that key is deleted.
+        const values = stored.filter((one) => !isTombstone(model.node.device.read(one)));
+        assert.equal(values.length, 2 * (await model.countStored()).records, 'each record and its copy');
       }));
   }
+
+  const page = encodePageKey(key('a'), 1);
+  const putPage = (timestamp, replaces) => {
+    return { key: page, sealed: sealRecord(page, timestamp, Buffer.from('x')), timestamp, replaces };
+  };
+  for (const [what, changes] of Object.entries({
+    'a flush between two writes of one batch': [
+      put('a', '1', 10),
+      { ...put('a', '2', 30, 20), isReplacedUnknown: true },
+    ],
+    'a page that only the second write of a transaction changes': [putPage(10, 0), putPage(30, 30)],
+  })) {
+    it(`it leaves only the copy after ${what}`, async () => {
+      const node = new Node(1);
+      const data = await node.open({ history: ON });
+      await data.collect(5, 100);
+      await apply(data, 1, changes, 1);
+      await data.collect(30, 100);
+      const stored = node.device.keys().filter((one) => slotOfRecord(one) === SLOT);
+      assert.deepEqual(
+        stored.map((one) => decodeRecordKey(one).version),
+        [undefined, 30],
+      );
+    });
+  }
+
+  it('draining ends although keys are deleted and set again all the time', async () => {
+    const data = await new Node(1).open({ history: ON });
+    await apply(data, 1, [put('a', '1', 10)], 1);
+    data.setHistory(OFF);
+    for (let i = 2; i < 6; i++) {
+      await apply(data, 1, [del('a', 10 * i - 1, 10 * i - 10), put('a', '1', 10 * i)], i);
+      await data.sync();
+      await data.collect(0, 100);
+    }
+    assert.equal(data.hasHistory, false);
+  });
 
   it('switched off, it leaves no version but a deletion here and there, however much is written meanwhile', () =>
     withSeeds(5_100, 20, async (seed) => {

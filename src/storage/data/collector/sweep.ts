@@ -42,7 +42,7 @@ import {
 } from '../keys.ts';
 import { isDataDamage, StoredDamage } from '../damage.ts';
 import { isEndOfRange, type KeyValueStore, readEntries, type StoreBatch, type StoreEntry } from '../key-value-store.ts';
-import { sealedTimestamp } from '../records.ts';
+import { isTombstone, sealedTimestamp } from '../records.ts';
 import type { RecordRange } from '../types.ts';
 import { historyStart, putHistoryStart } from '../versions.ts';
 
@@ -70,7 +70,7 @@ export interface SweepFindings {
   readonly isEnd: boolean;
   /** Smallest timestamp at which a version that this scan kept becomes garbage. */
   readonly nextGarbageAt: Timestamp;
-  /** At the end: all deletions were durable when the scan began, and it found nothing but lone tombstones. */
+  /** At the end of draining: all deletions were durable when the scan began, and it found nothing but tombstones. */
   readonly isConclusive: boolean;
 }
 
@@ -191,7 +191,8 @@ export class Sweep {
           tombstones.push({ key: copyBytes(this.#recordKey), timestamp });
         } else this.leaves(timestamp);
       } else {
-        this.#hasVersions = true;
+        // Deletions go on adding tombstones while history drains, so these must not keep it from ending.
+        if (history.mode === 'draining') this.#hasVersions ||= !this.#isTombstone(stored);
         if (this.#isGarbage(history, batch, timestamp)) {
           batch.delete(stored);
           deletedCount++;
@@ -209,6 +210,12 @@ export class Sweep {
       nextGarbageAt: this.#nextGarbageAt,
       isConclusive: this.#beganClean && !this.#hasVersions,
     };
+  }
+
+  /** The scan has just read the version's block, so this does not wait for the disk. */
+  #isTombstone(stored: Uint8Array): boolean {
+    const sealed = this.#store.getSync(stored);
+    return sealed !== undefined && isTombstone(sealed);
   }
 
   #enter(stored: Uint8Array, recordLength: number, hasNewest: boolean): void {

@@ -150,8 +150,7 @@ export class Trims {
       if (left === 0) return;
       let deletedCount = 0;
       for (; left > 0 && budget.left > 0; left--) {
-        this.#sweep ??= this.#next(history, budget);
-        if (this.#sweep === null) continue;
+        this.#sweep ??= this.#next(budget);
         const found = await this.#continue(this.#sweep, history, { batch, budget });
         this.areMarked(found.marked);
         deletedCount += found.deletedCount;
@@ -188,14 +187,13 @@ export class Trims {
     else this.#isForgetful = true;
   }
 
-  /** Starts the trim of the next key; null if it is not needed any more. */
-  #next(history: History, budget: StepBudget): Sweep | null {
+  /** Starts the trim of the next key, even if the floor has passed it: no other list has the discarded versions. */
+  #next(budget: StepBudget): Sweep {
     const [first] = this.#queue;
     assert(first !== undefined, 'a key waits to be trimmed');
     const [name, { key, start }] = first;
     this.#queue.delete(name);
     budget.left--;
-    if (start !== 0 && start <= history.floor) return null;
     return new Sweep(this.#store, { range: rangeOfKeyRecord(key), beganClean: false, start });
   }
 
