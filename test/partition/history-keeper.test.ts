@@ -6,6 +6,7 @@ import { timestampFromMs } from '../../src/base/hlc.ts';
 import type { GroupId, Timestamp } from '../../src/base/ids.ts';
 import { emptyPartitionState, encodePartitionState } from '../../src/partition/records/partition-state.ts';
 import { HistoryKeeper } from '../../src/partition/replica/history-keeper.ts';
+import { DataReplacement } from '../../src/partition/replica/data-replacement.ts';
 import type { AppliedState, DataStore, HistoryPolicy } from '../../src/storage/data/types.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 
@@ -161,5 +162,26 @@ describe('the history that a node keeps', () => {
       return bench.keeper.lagMs;
     });
     assert.deepEqual(lags, [1_000, 10_000, 600_000]);
+  });
+
+  it('is given up when a snapshot, and no entry, has brought a partition far enough', () => {
+    const { keeper, told } = new Bench();
+    keeper.mustReach(1, { index: 5, term: 1 });
+    keeper.settingsChanged();
+    const ignore = () => undefined;
+    const replacement = new DataReplacement({
+      core: { snapshotInstalled: ignore, applied: ignore },
+      applier: { resume: ignore },
+      commits: {},
+      window: { resets: ignore, installed: ignore },
+      time: { logged: ignore },
+      flushed: (done) => done(),
+      replaced: ignore,
+      wake: ignore,
+      appliedMore: () => keeper.applied(1, 9, 1),
+    });
+    assert.equal(told.at(-1).heldFloor, 40);
+    replacement.installed({ index: 9, term: 1 }, EMPTY, ignore);
+    assert.equal(told.at(-1).heldFloor, 0);
   });
 });

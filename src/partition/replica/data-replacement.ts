@@ -152,6 +152,7 @@ export class DataReplacement {
       this.#parts.replaced();
       core.applied(checkpoint.index);
       this.#endQuarantine();
+      this.#parts.appliedMore();
       this.#parts.wake();
       done();
     });
