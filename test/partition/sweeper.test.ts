@@ -65,6 +65,18 @@ describe('sweeper', () => {
     assert.ok((await minutesOfWalking(leader, 5)) > 0);
   });
 
+  it('deletes the pages of a flushed string whose key has got a shorter value, and then stops walking', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'v'.repeat(100_000));
+    await leader.ask('FLUSHDB');
+    await leader.ask('SET', 'k', 'w'.repeat(20_000));
+    await minutesOfWalking(leader, 5);
+    assert.equal(await minutesOfWalking(leader, 5), 0);
+    assert.equal((await contents(leader.data, leader.range)).length, 1 + 2, 'the key and its two pages');
+    leader.unloadAll();
+    assert.equal(await leader.ask('GET', 'k'), `$20000 ${'w'.repeat(20_000)}`);
+  });
+
   it('leaves the flushed record of a key that a prepared transaction writes, so that scans find the key', async () => {
     const world = await World.create();
     const { leader } = world;

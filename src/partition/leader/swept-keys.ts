@@ -134,10 +134,8 @@ export class SweptKeys {
         areLasting = false;
         // A prepared transaction may commit at an earlier timestamp, so the deletion would hide its write.
         if (view.participants.locks.find(namespace, key)?.writer?.isPrepared === true) continue;
-        const resident = view.residents.peek(namespace, key);
-        if (resident !== undefined && (resident.value !== undefined || resident.changedIndex > this.#host.appliedIndex))
-          continue;
-        // The page was read some time ago: since then the key may have been set, applied, and unloaded.
+        if ((view.residents.peek(namespace, key)?.changedIndex ?? 0) > this.#host.appliedIndex) continue;
+        // The record was read some time ago: since then the key may have been set and applied.
         if (this.#host.reader.readRecord(record.recordKey)?.timestamp !== record.timestamp) continue;
         view.changes.dropDead(record.recordKey, record.timestamp);
         swept++;
