@@ -12,6 +12,8 @@ interface Round {
   readonly bytes: number;
   /** The follower takes no entries. */
   readonly isFull?: boolean;
+  /** The sender postpones the snapshot. */
+  readonly isBusy?: boolean;
 }
 
 /** For each round, whether a snapshot was sent in it. */
@@ -23,7 +25,12 @@ async function sentIn(...rounds: readonly Round[]): Promise<readonly boolean[]> 
   const relief = new DiskRelief({
     disks: { reports, tell: () => undefined, hasSpace: () => reports.get(2)?.level === 'ok' },
     replicas,
-    snapshots: { send: () => sent.splice(round, 1, true) },
+    snapshots: {
+      sendRelief: (_replica, _to, onBegin) => {
+        sent[round] = rounds[round].isBusy !== true;
+        if (sent[round]) onBegin();
+      },
+    },
   } as unknown as DiskReliefHost);
   for (const { level, bytes, isFull = true } of rounds) {
     reports.set(2, { level, writeBytesMax: FITS_BYTES });
@@ -51,6 +58,11 @@ describe('a follower that takes no entries', () => {
       { level: 'low', bytes: 40 },
     );
     assert.deepEqual(sent, [true, false, false, true]);
+  });
+
+  it('gets one that was postponed, without a further deletion', async () => {
+    const round = { level: 'critical', bytes: 100 } as const;
+    assert.deepEqual(await sentIn({ ...round, isBusy: true }, round, round), [false, true, false]);
   });
 
   it('gets none if its disk is not the reason, or when it takes entries again', async () => {

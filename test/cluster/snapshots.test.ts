@@ -24,7 +24,7 @@ import type { Engine } from '../../src/partition/replica/engine.ts';
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import { encodeMessage } from '../../src/raft/codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
-import { MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
+import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import type { DataStore, RawRecord } from '../../src/storage/data/types.ts';
@@ -381,6 +381,7 @@ describe('sending a snapshot', () => {
       node: 2,
       slots: SLOTS,
       isQuarantined: false,
+      appliedIndex: 50,
       applier: { index: 50, term: 6, state: emptyPartitionState(CONF) },
       window: { answersUpTo: () => NO_ANSWERS, keptInBacklog: new Map() },
       data: { sizeOf: () => Promise.resolve(0) },
@@ -395,8 +396,52 @@ describe('sending a snapshot', () => {
     bench.replicas.set(GROUP, replica);
     bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
     await bench.time.pass(50);
-    return { bench, reports };
+    return { bench, reports, replica };
   }
+
+  /** The follower installs the snapshot, and then has no space for the entries that follow it. */
+  async function beginBacklog() {
+    const { bench, reports, replica } = await beginSending();
+    const follower = { id: 1, match: 50, state: 'snapshot', isFull: true, isRecentlyActive: true };
+    Object.assign(replica, { appliedIndex: 51 });
+    Object.assign(replica.window, { isLong: true, keepBytes: 2, configuredBytes: 1_000_000, requestWindowMs: 1 });
+    const entry = (index) => ({ index, term: 7, type: ENTRY_TYPES.normal, data: Buffer.alloc(100) });
+    Object.assign(replica.core, { followers: () => [follower], termAt: () => 7, entry });
+    bench.recordCount = bench.readCount;
+    await bench.time.pass(50);
+    answer(bench.opened[0], true);
+    await bench.settle();
+    assert.deepEqual([reports, bench.files()], [[], ['backlog-1-51']]);
+    return { bench, reports, replica };
+  }
+
+  function answer(channel, isInstalled) {
+    const ignore = () => undefined;
+    channel.attach({ heard: ignore, message: ignore, closed: ignore, drained: ignore });
+    channel.begin(kindNamed('snapshotResult')).u8(Number(isInstalled));
+    channel.end();
+    channel.flush();
+  }
+
+  it('lets a copy begin while its backlog waits, and reports the end of the backlog although the copy goes on', async () => {
+    const { bench, reports, replica } = await beginBacklog();
+    bench.snapshotSender.sendCopy(replica, 1);
+    await bench.time.pass(50);
+    assert.equal(bench.opened.length, 2);
+    replica.core.term++;
+    await bench.settle();
+    assert.deepEqual(reports, ['1 true']);
+  });
+
+  it('to free a full disk ends the backlog that waits for that disk', async () => {
+    const { bench, replica } = await beginBacklog();
+    let begunCount = 0;
+    for (let look = 0; look < 3; look++) {
+      bench.snapshotSender.sendRelief(replica, 1, () => begunCount++);
+      await bench.settle();
+    }
+    assert.deepEqual([begunCount, bench.opened.length], [1, 2]);
+  });
 
   it('keeps no tables while the receiver installs it', async () => {
     const { bench, reports } = await beginSending();
@@ -409,15 +454,7 @@ describe('sending a snapshot', () => {
     const { bench, reports } = await beginSending();
     const [channel] = bench.opened;
     assert.ok(channel !== undefined && bench.readCount > 0 && reports.length === 0);
-    channel.attach({
-      heard: () => undefined,
-      message: () => undefined,
-      closed: () => undefined,
-      drained: () => undefined,
-    });
-    channel.begin(kindNamed('snapshotResult')).u8(0);
-    channel.end();
-    channel.flush();
+    answer(channel, false);
     await bench.time.pass(50);
     assert.deepEqual(reports, ['1 false']);
     const { readCount } = bench;

@@ -8,8 +8,6 @@
  */
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
-import { draftMessage } from '../../raft/messages.ts';
-import { MESSAGE_TYPES } from '../../raft/types.ts';
 import type { DiskReports } from '../members/health/disk-reports.ts';
 import type { SnapshotSender } from '../snapshots/snapshot-sender.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
@@ -17,7 +15,7 @@ import { SingleBackgroundTask } from '../single-background-task.ts';
 export interface DiskReliefHost {
   readonly disks: DiskReports;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly snapshots: Pick<SnapshotSender, 'send'>;
+  readonly snapshots: Pick<SnapshotSender, 'sendRelief'>;
 }
 
 export class DiskRelief {
@@ -50,9 +48,8 @@ export class DiskRelief {
         const bytes = await replica.data.sizeOf(replica.range);
         const before = largest.get(group) ?? Number.POSITIVE_INFINITY;
         const isDue = bytes < before / 2 && bytes <= (disks.reports.get(node)?.writeBytesMax ?? 0);
-        largest.set(group, isDue ? bytes : Math.max(before, bytes));
-        if (!isDue || !isLeftBehind(replica, node)) continue;
-        snapshots.send(replica, draftMessage(MESSAGE_TYPES.snapshot, replica.node, node, replica.term));
+        if (!isDue) largest.set(group, Math.max(before, bytes));
+        else if (isLeftBehind(replica, node)) snapshots.sendRelief(replica, node, () => largest.set(group, bytes));
       }
     }
   }

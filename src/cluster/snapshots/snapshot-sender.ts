@@ -7,7 +7,7 @@
  * The receiver answers once: installed or not. Then it gets the entries that were written meanwhile (backlog.ts).
  *
  * A sender transfers one large snapshot at a time to each node, unless a majority depends on it. The node then installs
- * each while the next is sent (bench: compat/bench/growth). The others are postponed until the core asks again.
+ * each while the next is sent (bench: compat/bench/growth). The others are postponed until they are asked for again.
  * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again.
  */
 import { messageOf } from '../../base/errors.ts';
@@ -16,7 +16,7 @@ import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
-import { decode, encode } from '../../base/schema.ts';
+import { encode } from '../../base/schema.ts';
 import { runAs } from '../../base/stalls.ts';
 import { isDamage } from '../../partition/damage.ts';
 import { CARRIED_ANSWERS } from '../../partition/records/carried-answers.ts';
@@ -33,8 +33,6 @@ import { checkRawRecord } from '../../storage/data/versions.ts';
 import type { Channel } from '../../transport/channel.ts';
 import { PURPOSES } from '../../transport/handshake.ts';
 import type { Transport } from '../../transport/transport.ts';
-import { KeepAlive } from '../members/keep-alive.ts';
-import { type MessageSpec, sendOver } from '../message-table.ts';
 import { TokenBucket } from '../token-bucket.ts';
 import { Backlog, type BacklogHost, type BacklogStart } from './backlog.ts';
 import { BacklogWindow } from './backlog-window.ts';
@@ -46,19 +44,17 @@ import {
   SNAPSHOT_HEADER,
   SNAPSHOT_PURPOSES,
   SNAPSHOT_RECORDS,
-  SNAPSHOT_RESULT,
   type SnapshotEnd,
   type SnapshotHeader,
   type SnapshotPurpose,
 } from './snapshot-format.ts';
 import { SnapshotStage } from './snapshot-stage.ts';
+import { SnapshotStream } from './snapshot-stream.ts';
 import { SCRATCH_BYTES_KEPT } from '../../transport/limits.ts';
 
 const RECORDS_PER_MESSAGE = 2_000;
 /** With the last record, a message usually fits the memory that both ends of the connection reuse. */
 const BYTES_PER_MESSAGE = SCRATCH_BYTES_KEPT - 64 * 1024;
-/** Unsent bytes at which the sender waits for the connection. */
-const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 /** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
 const STREAMS_MAX = 16;
 /** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */
@@ -77,6 +73,11 @@ export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks
   readonly bytesPerSecond: () => number;
 }
 
+interface CatchUpEvents {
+  readonly onBegin: (() => void) | undefined;
+  readonly onInstalled: () => void;
+}
+
 export class SnapshotSender {
   /** The followers whose large snapshot has not begun yet. */
   readonly postponed = new WeakSet<FollowerProgress>();
@@ -86,7 +87,7 @@ export class SnapshotSender {
   /** Their last snapshot was not installed. */
   readonly #retried = new WeakSet<FollowerProgress>();
   /** Streams that have not ended, by group and receiver. */
-  readonly #sending = new Set<string>();
+  readonly #sending = new Map<string, SnapshotPurpose>();
   /** Keyed like `#sending`. */
   readonly #backlogs = new Map<string, Backlog>();
   /** Keyed like `#sending`. Records are sent in the order of their slots. */
@@ -138,60 +139,81 @@ export class SnapshotSender {
     this.#absent.add(name);
     this.#withBacklog(replica, { to, index, term: null }, (backlog) => backlog.sendOnReturn())
       .catch((error: unknown) => this.#options.log.warn('could not delete kept entries', { group, to, error }))
-      .finally(() => {
-        // The core may have asked for a snapshot meanwhile, and asks again if the follower still needs one.
-        if (!this.#isClosed && !this.#sending.has(name)) core.reportSnapshot(to, false);
-      });
+      .finally(() => this.#report(replica, to, false));
   }
 
   /** Sends the snapshot that Raft asks for, and reports to it how that ended. */
   send(replica: Replica, message: Message): void {
-    this.#send(replica, message, SNAPSHOT_PURPOSES.catchUp);
+    // The follower has fallen behind the log, and the backlog has what it lacks.
+    if (this.#backlogs.get(nameOf(replica.group, message.to))?.replacesSnapshot === true) return;
+    if (this.#tryCatchUp(replica, message) || this.#isClosed) return;
+    // Without a report, the core would wait for ever for the end of a stream that never began.
+    replica.core.reportSnapshot(message.to, false);
+    replica.wake();
+  }
+
+  /** Sends a snapshot to free a full disk (disk-relief.ts). The caller must ask again until `onBegin` is called. */
+  sendRelief(replica: Replica, to: NodeId, onBegin: () => void): void {
+    const backlog = this.#backlogs.get(nameOf(replica.group, to));
+    // It would wait for the space that only this snapshot frees.
+    if (backlog?.replacesSnapshot === true) backlog.stop();
+    else this.#tryCatchUp(replica, snapshotMessage(replica, to), onBegin);
   }
 
   /** Sends the data of a replica to one whose own data is damaged (quarantine.ts). */
   sendCopy(replica: Replica, to: NodeId): void {
-    const message = draftMessage(MESSAGE_TYPES.snapshot, replica.node, to, replica.core.term);
-    this.#send(replica, message, SNAPSHOT_PURPOSES.rebuild);
+    const endStream = this.#reserveStream(replica, to, SNAPSHOT_PURPOSES.rebuild);
+    if (endStream === null) return;
+    this.#deliver(replica, snapshotMessage(replica, to), null)
+      .catch((error: unknown) => this.#failed(replica, to, error))
+      .finally(endStream);
   }
 
-  #send(replica: Replica, message: Message, purpose: SnapshotPurpose): void {
-    const name = nameOf(replica.group, message.to);
-    const report = (isInstalled: boolean): void => {
-      if (this.#isClosed || purpose !== SNAPSHOT_PURPOSES.catchUp) return;
-      replica.core.reportSnapshot(message.to, isInstalled);
-      replica.wake();
-    };
-    // The follower has fallen behind the log, and the backlog has what it lacks.
-    if (purpose === SNAPSHOT_PURPOSES.catchUp && this.#backlogs.get(name)?.replacesSnapshot === true) return;
+  /** Null if no stream may begin now. Only the first call of the result has an effect. */
+  #reserveStream({ group }: Replica, to: NodeId, purpose: SnapshotPurpose): (() => void) | null {
+    const name = nameOf(group, to);
     // The receiver would refuse it until it has installed the snapshot of an earlier leader.
-    const isInstalling = this.#options.peers.lagOf(replica.group, message.to) === 'installing a snapshot';
-    const mustWait = purpose === SNAPSHOT_PURPOSES.catchUp && this.#mustWait(replica, message.to);
-    if (isInstalling || mustWait || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) {
-      // Without a report, the core would wait for ever for the end of a stream that never began.
-      report(false);
-      return;
-    }
-    this.#sending.add(name);
-    const sent = (isInstalled: boolean): void => {
+    const isInstalling = this.#options.peers.lagOf(group, to) === 'installing a snapshot';
+    if (isInstalling || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) return null;
+    this.#sending.set(name, purpose);
+    let isOver = false;
+    return () => {
+      if (isOver) return;
+      isOver = true;
       this.#sending.delete(name);
       this.#transfers.delete(name);
-      report(isInstalled);
     };
-    const delivered =
-      purpose === SNAPSHOT_PURPOSES.catchUp ? this.#catchUp(replica, message) : this.#deliver(replica, message, null);
-    delivered.then(
-      (isInstalled) => {
-        sent(isInstalled);
-      },
-      (error: unknown) => {
-        const text = messageOf(error);
-        // Damage can only come from the local data: as after any other read, the replica stops using it.
-        if (isDamage(error) && !this.#isClosed) replica.reader.fail(error);
-        this.#options.log.warn('could not deliver a snapshot', { group: replica.group, to: message.to, error: text });
-        sent(false);
-      },
-    );
+  }
+
+  /** If the result is true, the core gets a report later. */
+  #tryCatchUp(replica: Replica, message: Message, onBegin?: () => void): boolean {
+    const { to } = message;
+    const endStream = this.#mustWait(replica, to) ? null : this.#reserveStream(replica, to, SNAPSHOT_PURPOSES.catchUp);
+    if (endStream === null) return false;
+    void this.#catchUp(replica, message, { onBegin, onInstalled: endStream })
+      .catch((error: unknown) => this.#failed(replica, to, error))
+      .then((isInstalled) => {
+        endStream();
+        this.#report(replica, to, isInstalled);
+      });
+    return true;
+  }
+
+  #failed(replica: Replica, to: NodeId, error: unknown): false {
+    // Damage can only come from the local data: as after any other read, the replica stops using it.
+    if (isDamage(error) && !this.#isClosed) replica.reader.fail(error);
+    this.#options.log.warn('could not deliver a snapshot', { group: replica.group, to, error: messageOf(error) });
+    return false;
+  }
+
+  /**
+   * Called after each snapshot and backlog, because the core may wait for it. The core asks again if the follower still
+   * needs a snapshot. If one has begun meanwhile, that one reports instead; a copy never does.
+   */
+  #report(replica: Replica, to: NodeId, isInstalled: boolean): void {
+    if (this.#isClosed || this.#sending.get(nameOf(replica.group, to)) === SNAPSHOT_PURPOSES.catchUp) return;
+    replica.core.reportSnapshot(to, isInstalled);
+    replica.wake();
   }
 
   #mustWait(replica: Replica, to: NodeId): boolean {
@@ -201,7 +223,7 @@ export class SnapshotSender {
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
-  async #catchUp(replica: Replica, message: Message): Promise<boolean> {
+  async #catchUp(replica: Replica, message: Message, { onBegin, onInstalled }: CatchUpEvents): Promise<boolean> {
     const { to, term } = message;
     const isLarge = (await replica.data.sizeOf(replica.range)) >= LARGE_BYTES;
     const follower = followerOf(replica, to);
@@ -212,10 +234,13 @@ export class SnapshotSender {
     this.postponed.delete(follower);
     if (isLarge && !this.#retried.has(follower)) this.#transfers.set(nameOf(replica.group, to), to);
     this.#retried.add(follower);
+    onBegin?.();
     return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
       const isInstalled = await this.#deliver(replica, message, backlog);
       if (!isInstalled) return false;
       this.#retried.delete(follower);
+      // The backlog may wait long for a full follower, and must not hold up other streams meanwhile.
+      onInstalled();
       await backlog.send();
       return true;
     });
@@ -346,62 +371,6 @@ function nameOf(group: GroupId, to: NodeId): string {
   return `${group}:${to}`;
 }
 
-/** Messages over one connection, which the receiver answers at the end. */
-class SnapshotStream {
-  readonly #channel: Channel;
-  readonly #keepAlive: KeepAlive;
-  #wake: (() => void) | null = null;
-  #result: boolean | null = null;
-  #error: Error | null = null;
-
-  constructor(channel: Channel, platform: Platform) {
-    this.#channel = channel;
-    this.#keepAlive = new KeepAlive(channel, platform);
-    channel.attach({
-      heard: () => {
-        this.#keepAlive.heard();
-      },
-      message: (kind, payload) => {
-        if (kind === SNAPSHOT_RESULT.kind) this.#result = decode(SNAPSHOT_RESULT.schema, payload);
-        this.#wake?.();
-      },
-      closed: (error) => {
-        this.#error = error ?? new Error('the connection was closed');
-        this.#wake?.();
-      },
-      drained: () => {
-        this.#wake?.();
-      },
-    });
-  }
-
-  /** The receiver has decided. */
-  get isAnswered(): boolean {
-    return this.#result !== null;
-  }
-
-  /** Resolves when the connection can take more, or the receiver has decided. */
-  async send<T>(spec: MessageSpec<T>, message: T): Promise<void> {
-    sendOver(this.#channel, spec, message);
-    await this.#until(() => this.#channel.bufferedBytes < UNSENT_BYTES_MAX || this.isAnswered);
-  }
-
-  async result(): Promise<boolean> {
-    await this.#until(() => this.#result !== null);
-    return this.#result === true;
-  }
-
-  stop(): void {
-    this.#keepAlive.stop();
-  }
-
-  async #until(condition: () => boolean): Promise<void> {
-    while (!condition()) {
-      if (this.#error !== null) throw this.#error;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-    if (this.#error !== null && this.#result === null) throw this.#error;
-  }
+function snapshotMessage({ node, core }: Replica, to: NodeId): Message {
+  return draftMessage(MESSAGE_TYPES.snapshot, node, to, core.term);
 }
