@@ -4,11 +4,27 @@
  */
 import { METADATA_GROUP } from '../../src/base/ids.ts';
 import { bareId, slotOfId } from '../../src/base/subrecord-ids.ts';
+import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
 import { hasSlot } from '../../src/partition/records/slot-spans.ts';
 import { pagesIdOf } from '../../src/partition/records/subrecords.ts';
-import { decodeRecordKey, isWithin, METADATA_SLOT, slotOfRecord } from '../../src/storage/data/keys.ts';
-import { CHUNK_RANGE, GROUP_RANGE, groupOfKey, REPLACEMENT_RANGE } from '../../src/storage/data/metadata.ts';
-import { openRecord } from '../../src/storage/data/records.ts';
+import { timestampOfPiece } from '../../src/storage/data/change-pieces.ts';
+import {
+  decodeRecordKey,
+  isHistoryStart,
+  isWithin,
+  METADATA_SLOT,
+  recordKeyLength,
+  slotOfRecord,
+  versionOf,
+} from '../../src/storage/data/keys.ts';
+import {
+  CHANGE_PIECE_RANGE,
+  CHUNK_RANGE,
+  GROUP_RANGE,
+  groupOfKey,
+  REPLACEMENT_RANGE,
+} from '../../src/storage/data/metadata.ts';
+import { isTombstone, openRecord, sealedTimestamp } from '../../src/storage/data/records.ts';
 import { decodeKeyRecord } from '../../src/values/codec.ts';
 import { idsOf, isStoredApart } from '../../src/values/stored-ids.ts';
 import type { ClusterNode } from '../../src/cluster/node/cluster-node.ts';
@@ -17,20 +33,22 @@ import { isSound } from './indexes.ts';
 import type { World } from './world.ts';
 
 /** Files that exist only while an operation is under way. */
-const TEMPORARY_FILE = /\/(snapshots\/|quarantine\/|removal$)/;
+const TEMPORARY_FILE = /\/(snapshots\/|quarantine\/|removal$)|\.tmp$/;
 
 /** Describes the leftovers of all running nodes. Call it when no client writes. */
 export function leftoversOf(world: World): readonly string[] {
   return world.machines.flatMap((machine) => {
     const cluster = world.running(machine)?.cluster;
     if (cluster === undefined) return [];
+    const { history, data } = cluster.engine.durable;
     const keys = machine.device.keys();
     const records = keys.filter((key) => slotOfRecord(key) < METADATA_SLOT);
     return [
       ...machine.disk.paths().filter((path) => TEMPORARY_FILE.test(path)),
       ...withoutReplica(cluster, records),
-      ...ofFormerGroups(cluster, keys),
+      ...ofFormerGroups(cluster, machine, keys),
       ...withoutOwner(machine, records),
+      ...(history.heldFloor === 0 ? [...oldVersions(machine, records, data.keepsHistory), ...changeIndex(keys)] : []),
     ].map((what) => `${machine.name}: ${what}`);
   });
 }
@@ -43,22 +61,45 @@ function withoutReplica(cluster: ClusterNode, records: readonly Buffer[]): reado
   return slots.filter((slot) => !spans.some((span) => hasSlot(span, slot))).map((slot) => `records in slot ${slot}`);
 }
 
-function ofFormerGroups(cluster: ClusterNode, keys: readonly Buffer[]): readonly string[] {
-  return keys.flatMap((key) => {
-    const group = groupOf(key);
-    const isLeftOver = group !== undefined && !cluster.engine.durable.replicas.has(group);
-    return isLeftOver ? [`the record ${key.toString('hex')} of group ${group}`] : [];
+function ofFormerGroups(cluster: ClusterNode, { device }: SimMachine, keys: readonly Buffer[]): readonly string[] {
+  const { raftLog, replicas } = cluster.engine.durable;
+  const withRecords = keys
+    .filter((key) => [GROUP_RANGE, REPLACEMENT_RANGE, CHUNK_RANGE].some((range) => isWithin(key, range)))
+    .map(groupOfKey);
+  const newest = Math.max(...withRecords, ...cluster.partitions().map(({ id }) => id));
+  const former = Array.from({ length: newest }, (_, i) => i + 1).filter((group) => !replicas.has(group));
+  return former.flatMap((group) => {
+    if (withRecords.includes(group)) return [`the state of group ${group}`];
+    if (device.read(carriedAnswersKey(group)) !== undefined) return [`the answers of group ${group}`];
+    // The entries of one group keep all later segments on disk, and one unopened log keeps all others in memory.
+    return raftLog.heldBytes(group) > 0 || raftLog.recovered.has(group) ? [`the log of group ${group}`] : [];
   });
 }
 
-/** Undefined unless the record is one that a node keeps about a group. */
-function groupOf(key: Buffer): number | undefined {
-  if ([GROUP_RANGE, REPLACEMENT_RANGE, CHUNK_RANGE].some((range) => isWithin(key, range))) return groupOfKey(key);
-  const group = slotOfRecord(key) === METADATA_SLOT ? /^answers:(\d+)$/.exec(decodeRecordKey(key).key)?.[1] : undefined;
-  return group === undefined ? undefined : Number(group);
+/**
+ * Versions that were replaced, and tombstones. The retention of a run is only a few seconds. Tombstones may stay
+ * while history is off (storage/data/history.ts), and under a key that exists again.
+ */
+function oldVersions({ device }: SimMachine, records: readonly Buffer[], keepsHistory: boolean): readonly string[] {
+  return records.flatMap((stored) => {
+    const record = stored.subarray(0, recordKeyLength(stored));
+    if (record.length === stored.length) return [];
+    const version = versionOf(stored, record.length);
+    const newest = device.read(record);
+    const isCopy = newest !== undefined && (!isSound(record, newest) || sealedTimestamp(newest) === version);
+    const isDeletion = !isHistoryStart(version) && isTombstone(device.read(stored));
+    const isKept = isDeletion ? !keepsHistory || newest !== undefined : keepsHistory && isCopy;
+    return isKept ? [] : [`an old version or mark, ${JSON.stringify(decodeRecordKey(stored))}`];
+  });
 }
 
-/** Elements and pages that no key has. Older versions are left out, because they may be retained. */
+function changeIndex(keys: readonly Buffer[]): readonly string[] {
+  return keys
+    .filter((key) => isWithin(key, CHANGE_PIECE_RANGE))
+    .map((key) => `the piece ${timestampOfPiece(key)} of the change index`);
+}
+
+/** Elements and pages that no key has. Older versions are left out, because a hold may keep them. */
 function withoutOwner({ device }: SimMachine, records: readonly Buffer[]): readonly string[] {
   const owned = new Set<string>();
   const found = new Set<string>();
