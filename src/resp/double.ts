@@ -9,6 +9,8 @@
 /** Redis casts to a 64-bit integer within ± LLONG_MAX / 2, which as a double is 2^62. */
 const WHOLE_MAX = 2 ** 62;
 const FIXED_MAX = 1e21;
+/** Enough digits to recognise a tie when rounding to 17 digits or fewer. */
+const TIE_DIGITS = 60;
 
 export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
@@ -20,30 +22,43 @@ export function formatDouble(value: number): string {
   return value < 0 ? `-${layOut(-value, 17)}` : layOut(value, 18);
 }
 
-/**
- * As C's `%.17g`: 17 digits, without zeros at the end. ZSCAN formats scores like this (util.c ld2string, Redis 7.2).
- */
-export function formatDigits(value: number): string {
+/** C's `%.{precision}g`, with precision from 1 to 17; exact, ties to even. */
+export function formatG(value: number, precision: number): string {
   if (value === 0 || !Number.isFinite(value)) return formatDouble(value);
-  const [mantissa = '', exponentText = ''] = Math.abs(value).toExponential(16).split('e');
-  const digits = mantissa.replace('.', '').replace(/0+$/, '');
-  const exponent = Number(exponentText);
+  const magnitude = Math.abs(value);
+  if (Number.isSafeInteger(value) && magnitude < 10 ** precision) return `${value}`;
   const sign = value < 0 ? '-' : '';
-  if (exponent < -4 || exponent >= 17) {
-    const fraction = digits.length > 1 ? `.${digits.slice(1)}` : '';
-    const size = String(Math.abs(exponent)).padStart(2, '0');
-    return `${sign}${digits.charAt(0)}${fraction}e${exponent < 0 ? '-' : '+'}${size}`;
+  const { digits, exponent } = roundToDigits(magnitude, precision);
+  const significant = digits.replace(/0+$/, '');
+  if (exponent < -4 || exponent >= precision) {
+    const fraction = significant.length > 1 ? `.${significant.slice(1)}` : '';
+    const power = Math.abs(exponent);
+    return `${sign}${significant.charAt(0)}${fraction}e${exponent < 0 ? '-' : '+'}${power < 10 ? '0' : ''}${power}`;
   }
-  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${digits}`;
-  const whole = digits.slice(0, exponent + 1).padEnd(exponent + 1, '0');
-  return digits.length > exponent + 1 ? `${sign}${whole}.${digits.slice(exponent + 1)}` : sign + whole;
+  if (exponent < 0) return `${sign}0.${'0'.repeat(-exponent - 1)}${significant}`;
+  if (significant.length <= exponent + 1) return `${sign}${significant.padEnd(exponent + 1, '0')}`;
+  return `${sign}${significant.slice(0, exponent + 1)}.${significant.slice(exponent + 1)}`;
+}
+
+function roundToDigits(magnitude: number, precision: number): { digits: string; exponent: number } {
+  const rounded = split(magnitude.toExponential(precision - 1));
+  const exact = split(magnitude.toExponential(TIE_DIGITS));
+  const rest = exact.digits.slice(precision);
+  // JavaScript rounds a tie up, C to the even digit: undo the rounding if the digit was even.
+  if (rest.startsWith('5') && /^50*$/.test(rest) && Number(exact.digits.charAt(precision - 1)) % 2 === 0) {
+    return { digits: exact.digits.slice(0, precision), exponent: exact.exponent };
+  }
+  return rounded;
+}
+
+function split(exponential: string): { digits: string; exponent: number } {
+  const [mantissa = '', power = ''] = exponential.split('e');
+  return { digits: mantissa.replace('.', ''), exponent: Number(power) };
 }
 
 /** `value` is positive and finite; `digitsMax` limits the digits of the scientific form, as in fpconv. */
 function layOut(value: number, digitsMax: number): string {
-  const [mantissa = '', exponentText = ''] = value.toExponential().split('e');
-  const digits = mantissa.replace('.', '');
-  const exponent = Number(exponentText);
+  const { digits, exponent } = split(value.toExponential());
   // value = digits × 10^scale
   const scale = exponent - (digits.length - 1);
   const magnitude = Math.abs(exponent);

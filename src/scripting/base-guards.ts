@@ -6,10 +6,11 @@
  * `tonumber` and `tostring` also convert integers themselves, because the engine's C library does that with 128-bit
  * floating-point numbers in software.
  */
+import { formatG } from '../resp/double.ts';
 import { BALLAST_BYTES } from './limits.ts';
 import type { Budget } from './budget.ts';
 import { BYTECODE_MARK, type Lua, STATUS, TYPE } from './lua.ts';
-import { formatG, LUA_DIGITS } from './numbers.ts';
+import { LUA_DIGITS } from './numbers.ts';
 import type { GuardMaker, LibraryEntries } from './sandbox.ts';
 import { protectedCall, type ScriptThreads } from './threads.ts';
 import type { LuaState } from './wasm.ts';

@@ -7,6 +7,7 @@
  * later, in the session's protocol; only booleans depend on the script's protocol.
  */
 import { unreachable } from '../base/assert.ts';
+import { formatG } from '../resp/double.ts';
 import { formatDouble } from '../resp/double.ts';
 import { cString } from '../resp/errors.ts';
 import {
@@ -27,7 +28,7 @@ import {
 import type { Budget } from './budget.ts';
 import { REPLY_DEPTH_MAX, REPLY_ELEMENTS_MAX } from './limits.ts';
 import { type Lua, REGISTRY, TYPE } from './lua.ts';
-import { formatG, LUA_DIGITS, toInteger64 } from './numbers.ts';
+import { LUA_DIGITS, toInteger64 } from './numbers.ts';
 import type { LuaState } from './wasm.ts';
 
 /** Stack slots needed to push one level of a reply. */

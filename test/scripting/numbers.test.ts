@@ -1,7 +1,8 @@
 /** Numbers as C prints and converts them. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { formatArgument, formatG, toInteger32, toInteger64 } from '../../src/scripting/numbers.ts';
+import { formatG } from '../../src/resp/double.ts';
+import { formatArgument, toInteger32, toInteger64 } from '../../src/scripting/numbers.ts';
 
 describe('numbers of scripts', () => {
   it('%g rounds to even on a tie, and drops zeros', () => {

@@ -1,7 +1,7 @@
 /** Scores as bytes and as texts. Replies of a real Redis to odd texts: commands/golden/sorted-sets.txt. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { formatDigits } from '../../src/resp/double.ts';
+import { formatG } from '../../src/resp/double.ts';
 import { parseScore, parseScoreBound, scoreOf, scorePayload, sortedScore } from '../../src/values/score.ts';
 
 describe('a score', () => {
@@ -42,7 +42,7 @@ describe('a score', () => {
         assert.ok(Object.is(scoreOf(scorePayload(score)), score));
         const text = Math.abs(score) === Infinity ? (score > 0 ? 'inf' : '-inf') : String(score);
         assert.equal(parseScore(text), Object.is(score, -0) ? 0 : score);
-        assert.equal(parseScoreBound(formatDigits(score)), score);
+        assert.equal(parseScoreBound(formatG(score, 17)), score);
       }),
     );
   });

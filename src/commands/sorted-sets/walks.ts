@@ -1,5 +1,5 @@
 /** ZRANDMEMBER and ZSCAN (t_zset.c and db.c, Redis 7.2; NOSCORES of Valkey 8). */
-import { formatDigits, formatDouble } from '../../resp/double.ts';
+import { formatDouble, formatG } from '../../resp/double.ts';
 import { DoubleReply, type Reply } from '../../resp/reply.ts';
 import { scoreOf } from '../../values/score.ts';
 import { defineCommand } from '../framework/define.ts';
@@ -32,8 +32,9 @@ const zscan = defineScan({
   isCompact: (zset) => sortedSetEncoding(zset) === 'listpack',
   namesOnlyWord: 'NOSCORES',
   shown: (name, payload, zset) => {
-    const format = sortedSetEncoding(zset) === 'skiplist' ? formatDigits : formatDouble;
-    return [name, format(scoreOf(payload))];
+    const score = scoreOf(payload);
+    // Redis 7.2 prints the scores of a skip list with `%.17Lg` (util.c ld2string).
+    return [name, sortedSetEncoding(zset) === 'skiplist' ? formatG(score, 17) : formatDouble(score)];
   },
 });
 

@@ -6,7 +6,7 @@
 import { INT32_MAX, INT32_MIN } from '../../base/bytes.ts';
 import type { Budget } from '../budget.ts';
 import { type Lua, TYPE } from '../lua.ts';
-import { formatG } from '../numbers.ts';
+import { formatG } from '../../resp/double.ts';
 import type { LuaState } from '../wasm.ts';
 import { type CjsonSettings, INVALID_NUMBERS } from './cjson-settings.ts';
 
