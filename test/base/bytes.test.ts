@@ -1,7 +1,7 @@
 /** Round trips against a naive reading of the definition, edges, and every cut of a whole encoding. */
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { ByteReader, ByteWriter, compareBytes, copyBytes, equalBytes, startsWith } from '../../src/base/bytes.ts';
+import { ByteReader, ByteWriter, compareBytes, copyBytes, equalBytes } from '../../src/base/bytes.ts';
 import { crc32 } from '../../src/base/checksum.ts';
 import { varintSize } from '../../src/base/varint.ts';
 
@@ -13,12 +13,11 @@ const safeInteger = fc.oneof(
 );
 
 describe('bytes', () => {
-  it('comparing orders like Buffer.compare, and equality and prefixes agree with it', () => {
+  it('comparing orders like Buffer.compare, and equality agrees with it', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
         assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b));
         assert.equal(equalBytes(a, b), Buffer.compare(a, b) === 0);
-        assert.equal(startsWith(a, b), a.length >= b.length && Buffer.compare(a.subarray(0, b.length), b) === 0);
       }),
     );
   });

@@ -10,12 +10,13 @@ import { LargeCollection } from '../../values/collections/large.ts';
 import { NAMES_END } from '../../values/collections/name-ranges.ts';
 import { ORIGIN, positionName, positionOf, SPACING } from '../../values/collections/positions.ts';
 import type { Collection } from '../../values/value.ts';
+import { packedBytesOf } from '../../values/rdb/listpack.ts';
 import { type ElementList, type Elements, findElements, type KeyRef, openElements } from '../collections/elements.ts';
 import { elementsOf, loadRange } from '../collections/name-order.ts';
 import type { KeyEventName } from '../framework/key-events.ts';
 import { eachInSteps } from '../framework/steps.ts';
 import type { View } from '../framework/view.ts';
-import { LISTPACK_HEAD_BYTES, type ListpackLimit, listpackLimit, packedBytesOf } from './packed-size.ts';
+import { LISTPACK_HEAD_BYTES, type ListpackLimit, listpackLimit } from './packed-size.ts';
 
 export type Side = 'LEFT' | 'RIGHT';
 

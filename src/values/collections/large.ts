@@ -175,11 +175,6 @@ export class LargeCollection implements CollectionHead {
     return this.#table.payloadAt(at);
   }
 
-  /** How many elements have lower names. Requires a fully loaded collection of a sorted type. */
-  countBelow(name: string): number {
-    return this.#sortedTable().countBelow(name);
-  }
-
   /** True if all that is wanted is in memory. Only for sorted types. */
   holds(wanted: WantedRange): boolean {
     return this.isFullyLoaded || this.#partialTable().holds(wanted);

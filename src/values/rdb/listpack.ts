@@ -140,7 +140,7 @@ export class ListpackWriter {
  * The size of the length that follows an entry. The limits are Redis's: for sizes of two bytes and more, the largest
  * value that would fit takes one more byte.
  */
-export function sizeBehind(length: number): number {
+function sizeBehind(length: number): number {
   if (length < 0x80) return 1;
   if (length < 0x3fff) return 2;
   if (length < 0x1f_ffff) return 3;
@@ -150,4 +150,22 @@ export function sizeBehind(length: number): number {
 /** Seven bits each, the high ones first. All but the first are marked, so that the length can be read backwards. */
 function lengthByte(length: number, size: number, i: number): number {
   return (Math.floor(length / 2 ** (7 * i)) & 0x7f) | (i === size - 1 ? 0 : 0x80);
+}
+
+/** The size of the entry for this text, with the length behind it. On the hot paths of lists and streams. */
+export function packedBytesOf(text: string): number {
+  const number = parseInt64Text(text);
+  if (number !== undefined) return integerBytes(number);
+  const bytes = text.length + (text.length < 0x40 ? 1 : text.length < 0x1000 ? 2 : 5);
+  return bytes + sizeBehind(bytes);
+}
+
+/** The same for a number. */
+export function integerBytes(number: Int64): number {
+  if (number >= 0 && number < 0x80) return 2;
+  const magnitude = number < 0 ? -1 - Number(number) : Number(number);
+  if (magnitude < 0x1000) return 3;
+  if (magnitude < 0x8000) return 4;
+  if (magnitude < 0x80_0000) return 5;
+  return magnitude < 0x8000_0000 ? 6 : 10;
 }

@@ -3,8 +3,8 @@
  * entries, a stream computes the size that its last node would have in Redis (values/rdb/stream-form.ts describes the
  * layout), and labels each entry with the number of its node. A hot path: XADD (benchmark: compat/bench).
  */
-import { type Int64, parseInt64Text } from '../integer.ts';
-import { sizeBehind } from '../rdb/listpack.ts';
+import type { Int64 } from '../integer.ts';
+import { integerBytes, packedBytesOf } from '../rdb/listpack.ts';
 import { msOf, sequenceOf, type StreamId } from './stream-id.ts';
 
 export interface LastNode {
@@ -79,27 +79,11 @@ function hashOfFields(texts: readonly string[]): number {
 
 function bytesOfEveryOther(texts: readonly string[], first: number): number {
   let bytes = 0;
-  for (let i = first; i < texts.length; i += 2) bytes += textBytes(texts[i] ?? '');
+  for (let i = first; i < texts.length; i += 2) bytes += packedBytesOf(texts[i] ?? '');
   return bytes;
-}
-
-function textBytes(text: string): number {
-  const number = parseInt64Text(text);
-  if (number !== undefined) return integerBytes(number);
-  const bytes = text.length + (text.length < 0x40 ? 1 : text.length < 0x1000 ? 2 : 5);
-  return bytes + sizeBehind(bytes);
 }
 
 function differenceBytes(a: Int64, b: Int64): number {
   if (typeof a === 'number' && typeof b === 'number') return integerBytes(a - b);
   return integerBytes(BigInt.asIntN(64, BigInt(a) - BigInt(b)));
-}
-
-function integerBytes(number: Int64): number {
-  if (number >= 0 && number < 0x80) return 2;
-  const magnitude = number < 0 ? -1 - Number(number) : Number(number);
-  if (magnitude < 0x1000) return 3;
-  if (magnitude < 0x8000) return 4;
-  if (magnitude < 0x80_0000) return 5;
-  return magnitude < 0x8000_0000 ? 6 : 10;
 }
