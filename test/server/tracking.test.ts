@@ -51,15 +51,31 @@ describe('CLIENT TRACKING', () => {
     assert.equal(client.take(), `_\r\n_\r\n${outdated('a')}`);
   });
 
-  it('tells a client whose read waits for its data before the reply and after it', async () => {
-    const { world, client, other } = await reader();
-    await client.send('GET a', 'XREAD stream 0');
-    await other.send('SET a 1');
-    assert.equal(client.take(), outdated('a'));
-    world.cluster.unpark('entries');
-    await world.time.settle();
-    assert.equal(client.take(), `$7\r\nentries\r\n${outdated('a')}`);
-  });
+  for (const track of ['', 'BCAST']) {
+    it(`tells a blocked reader at once, and after the reply repeats only the keys of that read ${track}`, async () => {
+      const { world, client, other } = await reader({ track });
+      const answer = async (): Promise<string> => {
+        world.cluster.unpark('entries');
+        await world.time.settle();
+        return client.take().replace('$7\r\nentries\r\n', 'reply ');
+      };
+      await client.send('GET a', 'XREAD stream 0', 'XREAD stream 0', 'XREAD stream 0');
+      for (const key of ['a', 'stream']) {
+        await other.send(`SET ${key} 1`);
+        assert.equal(client.take(), outdated(key));
+      }
+      await other.send('SET stream 2');
+      client.take();
+      assert.equal(await answer(), `reply ${outdated('stream')}`);
+      await other.send('SET a 2');
+      client.take();
+      assert.equal(await answer(), 'reply ');
+      world.cluster.changes.flushed([1, 2]);
+      await world.time.settle();
+      assert.equal(client.take(), outdated('stream') + ALL);
+      assert.equal(await answer(), `reply ${outdated('stream')}`);
+    });
+  }
 
   it('says that everything is outdated when a database is emptied, and what may be when changes may have been missed', async () => {
     const { world, client } = await reader();

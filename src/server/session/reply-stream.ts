@@ -43,8 +43,6 @@ export class ReplyStream {
   readonly #queue = new ReplyQueue();
   /** Replies since the end of the last tick; those of this node itself count for more (`#countAnswer`). */
   #tickBytes = 0;
-  /** To be called once more after the reply to the blocking read. */
-  readonly #behindBlocked: (() => void)[] = [];
   #isClosed = false;
 
   constructor(context: StreamContext, parts: StreamParts) {
@@ -193,18 +191,8 @@ export class ReplyStream {
 
   /** Calls `reached` at the position that a message would get now. */
   afterReplies(reached: () => void, protocol: Protocol): void {
-    if (this.#queue.isEmpty) {
-      reached();
-      return;
-    }
-    const bits = this.blockedWork?.entry.bits ?? 0;
-    if ((bits & ENTRY.tracked) !== 0) this.#behindBlocked.push(reached);
-    this.#insert(new Mark(protocol, reached), null);
-  }
-
-  /** The callbacks of `afterReplies` that have passed the blocking read, which is answered now. */
-  takeBehindBlocked(): readonly (() => void)[] {
-    return this.#behindBlocked.splice(0);
+    if (this.#queue.isEmpty) reached();
+    else this.#insert(new Mark(protocol, reached), null);
   }
 
   /** Gives the client a new share of output for the next tick. */

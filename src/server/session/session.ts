@@ -300,7 +300,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       else this.context.admission.answered(slot, tookMs, reply);
       if (slot.isBarrier) this.unstall(STALL.barrier);
       this.#server.recorder.recordSizes(slot, reply, this.#replies.settle(slot, reply));
-      if (slot.isBarrier) for (const reached of this.#replies.takeBehindBlocked()) this.afterReplies(reached);
+      if (slot.isBarrier) this.context.tracking.unblocked(this);
       if (this.#stalls.has(STALL.pending) && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
         this.unstall(STALL.pending);
     } catch (error) {
@@ -347,8 +347,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   /**
-   * Calls `reached` when the replies to the client's earlier requests have been written; never if it leaves before. If
-   * a read blocks (XREAD), calls it once before and once after its reply.
+   * Calls `reached` when the replies to the client's earlier requests have been written; never if it leaves before. A
+   * blocking command does not delay it.
    */
   afterReplies(reached: () => void): void {
     if (this.#isClosed || this.#isEnding) return;

@@ -23,6 +23,8 @@ export class ClientTracking {
   isCaching = false;
   /** The client that should get the messages is gone. */
   isRedirectBroken = false;
+  /** The keys of the client's blocked read, and those of them whose invalidation has overtaken its reply. */
+  blockedRead: { readonly keys: ReadonlySet<string>; readonly outdated: Set<string> } | null = null;
   /** CLIENT CACHING holds for the next command, too. */
   #keepsCaching = false;
 
@@ -67,6 +69,11 @@ export class ClientTracking {
   }
 }
 
+interface Command {
+  readonly entry: CommandEntry;
+  readonly argv: readonly Buffer[];
+}
+
 /** A client, as its tracking uses it. */
 export interface TrackingClient {
   readonly id: number;
@@ -74,13 +81,15 @@ export interface TrackingClient {
   readonly tracking: ClientTracking | null;
   readonly subscriptions: object | null;
   readonly mark: Pick<WriteMark, 'authorAt'>;
+  /** The blocking command that it waits for, if any. */
+  readonly blockedWork: Command | null;
   setTracking(tracking: ClientTracking | null): void;
   push(message: Reply): void;
   /** The commands that are not answered and whose keys are tracked. */
-  unansweredReads(): Iterable<{ readonly entry: CommandEntry; readonly argv: readonly Buffer[] }>;
+  unansweredReads(): Iterable<Command>;
   /**
    * Calls `reached` when the replies to its earlier requests have been written; never if the client leaves before.
-   * After a blocking read, it is called again.
+   * A blocking command does not delay it.
    */
   afterReplies(reached: () => void): void;
 }

@@ -4,7 +4,8 @@
  *
  * The node remembers a key before the read leaves for its leader, and the leaders of all partitions report every
  * change. So a report may come before the reply that it invalidates. Therefore each message is queued after the replies
- * to the requests that the client has sent.
+ * to the requests that the client has sent. It cannot wait for a read that blocks (XREAD), so if it names a key of that
+ * read, the key is invalidated once more after the reply.
  *
  * The keys that a script reads come with its answer (commands/scripts/read-keys.ts). Those that have changed since the
  * script left are invalidated at once, and the others are remembered.
@@ -211,6 +212,15 @@ export class Tracking implements ChangeListener, TickMember {
     for (const key of keys ?? []) this.#read(client, key, !this.#recent.hasChanged(key, since, isOwn));
   }
 
+  /** The blocking command of the client has been answered. */
+  unblocked(client: TrackingClient): void {
+    const { tracking } = client;
+    if (tracking === null || tracking.blockedRead === null) return;
+    const messages = [...tracking.blockedRead.outdated].map((key) => new Invalidation([key]));
+    tracking.blockedRead = null;
+    this.#sendAfterReplies(client, { messages, isAll: false });
+  }
+
   /** `tracking-table-max-keys` has changed. */
   limitChanged(): void {
     this.#host.tickQueue.mark(this);
@@ -368,10 +378,8 @@ export class Tracking implements ChangeListener, TickMember {
       }
     });
     for (const [client, outdated] of this.#outdated) {
-      client.afterReplies(() => {
-        this.#due.push([client, outdated]);
-        this.#host.tickQueue.mark(this);
-      });
+      noteOvertaking(client, outdated.messages);
+      this.#sendAfterReplies(client, outdated);
     }
     this.#outdated.clear();
     const due = this.#due;
@@ -381,6 +389,13 @@ export class Tracking implements ChangeListener, TickMember {
       if (isAll) this.#send(client, ALL_OUTDATED);
     }
     return isStillFull || this.#due.length > 0;
+  }
+
+  #sendAfterReplies(client: TrackingClient, outdated: Outdated): void {
+    client.afterReplies(() => {
+      this.#due.push([client, outdated]);
+      this.#host.tickQueue.mark(this);
+    });
   }
 
   /** Forgets keys beyond the limit. True if there are more. */
@@ -420,6 +435,14 @@ export class Tracking implements ChangeListener, TickMember {
       if (tracking?.options.redirect === id && !tracking.isRedirectBroken) breakRedirect(client, tracking);
     }
   }
+}
+
+/** Notes which keys of a blocked read the messages name. ALL_OUTDATED needs no note: `outdateAll` names those keys. */
+function noteOvertaking({ tracking, blockedWork: work }: TrackingClient, messages: readonly Invalidation[]): void {
+  if (tracking === null || work === null || (work.entry.bits & ENTRY.tracked) === 0) return;
+  tracking.blockedRead ??= { keys: new Set(keysOf(work.entry, work.argv)), outdated: new Set() };
+  const { keys, outdated } = tracking.blockedRead;
+  for (const message of messages) for (const key of message.keys ?? []) if (keys.has(key)) outdated.add(key);
 }
 
 function breakRedirect(client: TrackingClient, tracking: ClientTracking): void {
