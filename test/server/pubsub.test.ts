@@ -73,6 +73,21 @@ describe('subscribers', () => {
     assert.ok(subscriber.isClosed);
   });
 
+  it('are not registered by an EXEC that outlives its connection, whose other commands still run', async () => {
+    const { world, subscriber, publisher: listener } = await pair();
+    await listener.send('SUBSCRIBE news');
+    world.cluster.isHolding = true;
+    const registering = ['SUBSCRIBE a', 'PSUBSCRIBE p*', 'SSUBSCRIBE s', 'MONITOR', 'CLIENT TRACKING ON BCAST'];
+    await subscriber.send('MULTI', 'SET k v', ...registering, 'PUBLISH news hello', 'EXEC');
+    const admin = await world.connect();
+    assert.equal(await admin.call('CLIENT', 'KILL', 'ADDR', subscriber.address), 1);
+    world.cluster.release();
+    await world.time.settle();
+    assert.equal(short(listener.take()), '*3 message news hello');
+    assert.equal(short(await admin.send('PUBLISH a 1', 'PUBLISH p 1', 'SPUBLISH s 1')), ':0 :0 :0');
+    assert.match(await admin.send('INFO'), /tracking_clients:0\r\n/);
+  });
+
   it('may send anything in RESP3, and get a message of their own after the reply', async () => {
     const { subscriber } = await pair();
     await subscriber.send('HELLO 3');

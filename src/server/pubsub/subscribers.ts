@@ -12,6 +12,7 @@ import { Subscriptions } from './subscriptions.ts';
 /** A client, as its subscriptions use it. */
 export interface Receiver {
   readonly protocol: Protocol;
+  readonly isClosed: boolean;
   readonly subscriptions: Subscriptions | null;
   /** Null: it has none. */
   setSubscriptions(subscriptions: Subscriptions | null): void;
@@ -51,6 +52,8 @@ export class SubscriberRegistry implements Subscribers {
   }
 
   add(client: Receiver, of: Subscribed, name: string): void {
+    // An EXEC may outlive its connection, and `leave` is not called again.
+    if (client.isClosed) return;
     if (client.subscriptions === null) client.setSubscriptions(new Subscriptions());
     if (client.subscriptions?.add(of, name) !== true) return;
     if (of === 'patterns') {
