@@ -169,7 +169,8 @@ export class CommandExecutor {
   /** Reserves the reply's slot and preserves the session order while a session command is in progress. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
     const startedMs = this.#context.platform.clock.monotonicMs();
-    const slot = new ReplySlot(session.protocol, session.isSilent);
+    // A WAIT inside EXEC begins later, so no message overtakes the reads of a transaction.
+    const slot = new ReplySlot(session.protocol, session.isSilent, session.replicaWait !== null);
     session.append(slot);
     if (entry.data !== null) this.#recorder.feedMonitors(session, entry, argv);
     session.stall(STALL.barrier);

@@ -77,6 +77,32 @@ describe('CLIENT TRACKING', () => {
     });
   }
 
+  for (const wait of ['BLPOP list 0', 'WAIT 3 0', 'WAITAOF 1 3 0', 'KAHUNA.WATCH $ KEY w BLOCK 0']) {
+    it(`does not hold invalidations or published messages behind ${wait}`, async () => {
+      const { world, client, other } = await reader();
+      Object.assign(world.cluster, { feed: { read: () => new Promise(() => undefined) } });
+      await client.send('SUBSCRIBE c', 'GET a');
+      assert.equal(await client.send(wait, 'PING'), '');
+      await other.send('SET a 1');
+      assert.equal(client.take(), outdated('a'));
+      await other.send('PUBLISH c m');
+      assert.equal(client.take(), '>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nm\r\n');
+      await other.send('CLIENT UNBLOCK 1 ERROR');
+      assert.match(client.take(), /^-UNBLOCKED .*\r\n\+PONG\r\n$/);
+    });
+  }
+
+  it('tells after the reply to an EXEC that has read the key, although a WAIT in it is not answered yet', async () => {
+    const { world, client, other } = await reader();
+    const waits: ((replicas: number) => void)[] = [];
+    world.cluster.waitForReplicas = () => new Promise((resolve) => waits.push(resolve));
+    await client.send('MULTI', 'GET a', 'WAIT 3 0', 'EXEC');
+    await other.send('SET a 1');
+    for (const resolve of waits) resolve(2);
+    await world.time.settle();
+    assert.equal(client.take(), `*2\r\n_\r\n:2\r\n${outdated('a')}`);
+  });
+
   it('says that everything is outdated when a database is emptied, and what may be when changes may have been missed', async () => {
     const { world, client } = await reader();
     const { changes } = world.cluster;

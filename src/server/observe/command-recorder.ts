@@ -28,7 +28,7 @@ export class CommandRecorder {
     const { entry } = slot;
     const tookMs = this.recordCall(slot.session, entry, slot.argv, slot.startedMs, reply, slot.trace);
     if ((entry.bits & ENTRY.blocking) !== 0)
-      countLockRequest(this.#context.cluster.keyspaceStats.locks, entry.spec, reply, slot.isBarrier ? tookMs : null);
+      countLockRequest(this.#context.cluster.keyspaceStats.locks, entry.spec, reply, slot.isBlocking ? tookMs : null);
     return tookMs;
   }
 

@@ -31,8 +31,8 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
   pause.holdForSwitchover(true);
 
-  // WAIT and KAHUNA.WATCH change nothing, and `afterReplies` does not wait for a command that blocks on a key.
-  const unanswered = new Set([...clients.all()].filter(({ replicaWait }) => replicaWait === null));
+  // `afterReplies` does not wait for a blocking command.
+  const unanswered = new Set(clients.all());
   for (const session of [...unanswered]) session.afterReplies(() => unanswered.delete(session));
   while ([...unanswered].some(({ isClosed }) => !isClosed) && platform.clock.monotonicMs() < deadlineMs)
     await sleep(platform, LOOK_MS);

@@ -42,14 +42,17 @@ export class ReplySlot {
   readonly protocol: Protocol;
   /** CLIENT REPLY OFF or SKIP was in force: the reply is dropped. */
   readonly isSilent: boolean;
+  /** The command may block. The session's later commands wait for it, but messages do not. */
+  readonly isBlocking: boolean;
   next: ReplySlot | null = null;
   isDone = false;
   /** Meaningful once isDone. */
   reply: Reply = null;
 
-  constructor(protocol: Protocol, isSilent: boolean) {
+  constructor(protocol: Protocol, isSilent: boolean, isBlocking = false) {
     this.protocol = protocol;
     this.isSilent = isSilent;
+    this.isBlocking = isBlocking;
   }
 }
 
@@ -75,22 +78,19 @@ export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
   deadlineMs: number;
   /** Size on the wire of the request and of the commands that its EXEC queued; counts against PENDING_BYTES_MAX. */
   readonly bytes: number;
-  /** The session's later commands wait for this one. */
-  readonly isBarrier: boolean;
   readonly isNoTouch: boolean;
   readonly asOf: Timestamp;
   tally: Tally | null = null;
   trace: Work['trace'] = undefined;
 
   constructor(session: SlotSession, entry: CommandEntry, argv: readonly Buffer[], waitMs: number, heldBytes = 0) {
-    super(session.protocol, session.isSilent);
+    super(session.protocol, session.isSilent, waitMs > 0);
     this.session = session;
     this.entry = entry;
     this.argv = argv;
     this.startedMs = session.nowMs;
     this.deadlineMs = session.nowMs + session.commandTimeoutMs + waitMs;
     this.bytes = session.requestBytes + heldBytes;
-    this.isBarrier = waitMs > 0;
     this.isNoTouch = session.isNoTouch;
     this.asOf = session.asOf;
   }

@@ -83,10 +83,10 @@ export class ReplyStream {
     return first instanceof ClusterSlot ? first.startedMs : Number.POSITIVE_INFINITY;
   }
 
-  /** The blocking command whose reply is owed, if any. */
-  get blockedWork(): ClusterSlot | null {
+  /** The slot of the blocking command whose reply is owed, if any. */
+  get blocked(): ReplySlot | null {
     const { last } = this.#queue;
-    return last instanceof ClusterSlot && last.isBarrier && !last.isDone ? last : null;
+    return last?.isBlocking === true && !last.isDone ? last : null;
   }
 
   *unansweredReads(): Generator<ClusterSlot, void, undefined> {
@@ -184,7 +184,7 @@ export class ReplyStream {
    * Puts something that is ready behind the replies to earlier requests, but before the reply to a blocking command.
    */
   #insert(slot: ReplySlot, reply: Reply): void {
-    if (this.blockedWork === null) this.append(slot);
+    if (this.blocked === null) this.append(slot);
     else this.#queue.insertBeforeLast(slot);
     this.settle(slot, reply);
   }

@@ -198,9 +198,10 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return true;
   }
 
-  /** The blocking command that the session waits for, if any. */
+  /** The blocking data command that the session waits for, if any. */
   get blockedWork(): ClusterSlot | null {
-    return this.#replies.blockedWork;
+    const { blocked } = this.#replies;
+    return blocked instanceof ClusterSlot ? blocked : null;
   }
 
   /** It waits in a blocking command. */
@@ -281,7 +282,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.append(slot);
     if (!this.#pending.add(slot, this.context.clientMemory.windowShift)) this.#stalls.add(STALL.pending);
     // The time for which a command blocks says nothing about the load.
-    if (slot.isBarrier) this.#stalls.add(STALL.barrier);
+    if (slot.isBlocking) this.#stalls.add(STALL.barrier);
     else this.context.admission.started(slot);
   }
 
@@ -298,9 +299,9 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.#pending.remove(slot, tookMs);
       if (this.#isClosed) this.context.admission.ended(slot);
       else this.context.admission.answered(slot, tookMs, reply);
-      if (slot.isBarrier) this.unstall(STALL.barrier);
+      if (slot.isBlocking) this.unstall(STALL.barrier);
       this.#server.recorder.recordSizes(slot, reply, this.#replies.settle(slot, reply));
-      if (slot.isBarrier) this.context.tracking.unblocked(this);
+      if (slot.isBlocking) this.context.tracking.unblocked(this);
       if (this.#stalls.has(STALL.pending) && this.#pending.isHalfAnswered(this.context.clientMemory.windowShift))
         this.unstall(STALL.pending);
     } catch (error) {
