@@ -163,6 +163,19 @@ describe('the rights of a user', () => {
     );
   });
 
+  for (const wait of ['BLPOP q 0', 'WAIT 3 0']) {
+    for (const change of ['ACL SETUSER u resetchannels', 'ACL DELUSER u']) {
+      it(`close a subscriber that is blocked in ${wait} at ${change}`, async () => {
+        const world = await createWorld();
+        const admin = await world.connect();
+        const client = await userWith(world, admin, '~*', '&*', '+@all');
+        await client.send('HELLO 3', 'SUBSCRIBE ch', wait);
+        await admin.send(change);
+        assert.deepEqual([client.isClosed, client.take(), world.cluster.parked.length], [true, '', 0]);
+      });
+    }
+  }
+
   it('travel with scripts', async () => {
     const world = await createWorld();
     const admin = await world.connect();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Reply } from '../../src/resp/reply.ts';
 import { OUTPUT_STALL_BYTES } from '../../src/server/limits.ts';
+import { ClientDrain } from '../../src/server/session/client-drain.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { createWorld, encode, plain } from './harness.ts';
 
@@ -192,6 +193,35 @@ describe('a session', () => {
     assert.equal(world.cluster.cancelled.length, 1);
     assert.ok(client.isClosed);
   });
+
+  it('runs a QUIT behind a blocking command after the reply', async () => {
+    const world = await createWorld();
+    const client = await world.connect();
+    await client.send('BLPOP list 0', 'QUIT');
+    world.cluster.unpark('x');
+    await world.time.settle();
+    assert.deepEqual([client.take(), client.isClosed], ['$1\r\nx\r\n+OK\r\n', true]);
+  });
+
+  for (const isGone of [false, true]) {
+    it(`while it ends, ${isGone ? 'drops its blocking command if the client leaves' : 'answers its blocking command'}`, async () => {
+      const world = await createWorld();
+      const client = await world.connect();
+      world.cluster.isHolding = true;
+      await client.send('SET a 1', 'BLPOP list 0');
+      const draining = new ClientDrain(world.server.context).letAllGo(1_000);
+      await world.time.pass(1_100);
+      await draining;
+      world.cluster.release();
+      await world.time.settle();
+      assert.equal(client.take(), '+OK\r\n');
+      if (isGone) client.connection.end();
+      else world.cluster.unpark('x');
+      await world.time.settle();
+      const expected = [isGone ? '' : '$1\r\nx\r\n', true, 0];
+      assert.deepEqual([client.take(), client.isClosed, world.cluster.parked.length], expected);
+    });
+  }
 
   it('gives a blocking command its waiting time on top of the deadline', async () => {
     const world = await createWorld();

@@ -117,7 +117,7 @@ export function recheck(session: Session): void {
   // The transaction may hold changes that the user may not make any more. It has expired for the client.
   session.openTransaction?.rollback();
   if (!maySubscribe(session)) {
-    session.endAfterReplies();
+    session.expel();
     return;
   }
   if (blockedWork === null) return;

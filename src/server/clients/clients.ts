@@ -94,11 +94,8 @@ export class Clients {
       if (user !== undefined) {
         session.setUser(user);
         recheck(session);
-      } else if (session.isBlocked) {
-        session.kill();
       } else {
-        // The client may have deleted its own user, and gets the answer.
-        session.endAfterReplies();
+        session.expel();
       }
     }
   }

@@ -400,6 +400,15 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.context.tickQueue.mark(this);
   }
 
+  /**
+   * The client has lost the right to its connection. It gets the replies that are owed, since it may have made that
+   * change itself, unless it is blocked: that wait may never end.
+   */
+  expel(): void {
+    if (this.isBlocked) this.kill();
+    else this.endAfterReplies();
+  }
+
   /** Sends the replies that are ready and closes; pending work is cancelled. The server is shutting down. */
   shut(): void {
     if (this.#isClosed) return;
@@ -462,7 +471,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.setUnbegun(null);
     }
     this.tellMemory();
-    if (this.#isPeerDone && !this.#isEnding) this.#endWithPeer();
+    if (this.#isPeerDone && (!this.#isEnding || this.isBlocked)) this.#endWithPeer();
     if (!this.#isEnding) return this.#stalls.endsWithTick && this.#input.hasRequests;
     if (this.#replies.isEmpty) this.#end();
     return false;
