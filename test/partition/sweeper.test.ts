@@ -77,6 +77,42 @@ describe('sweeper', () => {
     assert.equal(await leader.ask('GET', 'k'), `$20000 ${'w'.repeat(20_000)}`);
   });
 
+  it('stops walking although collections are deleted all the time', async () => {
+    const leader = await TestLeader.create();
+    const members = Array.from({ length: 200 }, (_, i) => `member ${i}`);
+    const { data, range } = leader;
+    const iterate = data.iterate.bind(data);
+    let walkCount = 0;
+    data.iterate = (read, ...rest) => {
+      if (Buffer.compare(read.start, range.start) === 0) walkCount++;
+      return iterate(read, ...rest);
+    };
+    // The first walk meets a deleted collection before that is due.
+    leader.pass(100);
+    for (let minute = 0; minute < 10; minute++) {
+      leader.submit('add', ['SADD', 'set', ...members]);
+      leader.submit('delete', ['DEL', 'set']);
+      await leader.settle();
+      for (const ms of [150, 250, 250, 250, 250, MINUTE_MS]) {
+        leader.pass(ms);
+        await leader.settle();
+      }
+    }
+    assert.equal(walkCount, 1);
+    assert.deepEqual(await contents(data, range), []);
+  });
+
+  it('finds the deleted collections that it could not remember', async () => {
+    const leader = await TestLeader.create();
+    const keys = Array.from({ length: 1_100 }, (_, i) => `set ${i}`);
+    for (const name of keys) leader.submit('add', ['SADD', name, 'm'.repeat(1_100)]);
+    await leader.settle();
+    await minutesOfWalking(leader, 4);
+    await leader.ask('DEL', ...keys);
+    await minutesOfWalking(leader, 30);
+    assert.deepEqual(await contents(leader.data, leader.range), []);
+  });
+
   it('leaves the flushed record of a key that a prepared transaction writes, so that scans find the key', async () => {
     const world = await World.create();
     const { leader } = world;

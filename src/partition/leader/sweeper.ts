@@ -10,8 +10,9 @@
  * once, so the sweep speeds up when clients replace collections faster than sequential steps would delete them. The
  * walk of the next leader finds the rest.
  *
- * After a walk that has found nothing to delete, the next one waits for a flush or for the deletion of a collection.
- * Without an expiry index, walks also go on while something expires, and after any change.
+ * A walk reads the whole partition, so steady traffic must not cause one. After a walk that has left nothing to delete,
+ * the next one waits for a flush, or for more deleted collections than can be remembered. Without an expiry index,
+ * walks also go on while something expires, and after any change.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';
@@ -59,7 +60,9 @@ export class Sweeper {
   readonly #range: RecordRange;
   readonly #keys: SweptKeys;
   #position: Uint8Array;
-  #nextMs: number;
+  /** Monotonic ms of the next step of a walk, and of the next step on deleted collections. */
+  #walkAtMs: number;
+  #reclaimAtMs = Number.POSITIVE_INFINITY;
   #isRunning = false;
   #hasMissedFlush = false;
   #fruitlessSteps = 0;
@@ -67,11 +70,11 @@ export class Sweeper {
   readonly #dead = new Map<string, DeadCollection>();
 
   /**
-   * The applied index at the beginning of the present or last walk; null once that has found a record that is dead or
-   * must be visited again.
+   * The applied index at the beginning of the present or last walk; null once that has found a record that must be
+   * visited again.
    */
   #lastingAt: LogIndex | null = null;
-  /** The entry of the last change that has left dead records. A walk may miss them until LevelDB holds it. */
+  /** The entry of the last change that has left dead records to a walk, which may miss them until LevelDB holds it. */
   #killedAt: LogIndex = 0;
   /** False during a walk, and before the first. */
   #hasWalked = false;
@@ -84,24 +87,24 @@ export class Sweeper {
     this.#keys = keys;
     this.#position = range.start;
     const pauses = 1 + (Math.floor(group / FIRST_STEPS_TOGETHER) % FIRST_STEP_PAUSES_MAX);
-    this.#nextMs = clock.monotonicMs() + pauses * STEP_PAUSE_MS;
+    this.#walkAtMs = clock.monotonicMs() + pauses * STEP_PAUSE_MS;
   }
 
   /** Monotonic ms of the next step; Infinity during a step, whose end asks for the next. */
   get nextMs(): number {
-    return this.#isRunning ? Number.POSITIVE_INFINITY : this.#nextMs;
+    return this.#isRunning ? Number.POSITIVE_INFINITY : Math.min(this.#walkAtMs, this.#reclaimAtMs);
   }
 
   /** A namespace was flushed: a walk begins soon, and another one if the present walk has passed some records. */
   prioritize(nowMs: number): void {
     this.#hasMissedFlush = this.#isRunning || this.#position !== this.#range.start;
-    this.#stepSoon(nowMs);
+    this.#walkSoon(nowMs);
   }
 
-  #stepSoon(nowMs: number): void {
+  #walkSoon(nowMs: number): void {
     this.#lastingAt = null;
     this.#killedAt = this.#keys.lastChangeIndex;
-    this.#nextMs = Math.min(this.#nextMs, nowMs + STEP_PAUSE_MS);
+    this.#walkAtMs = Math.min(this.#walkAtMs, nowMs + STEP_PAUSE_MS);
     this.#keys.wakeAt(this.nextMs);
   }
 
@@ -112,52 +115,57 @@ export class Sweeper {
   ): void {
     this.#dead.delete(id);
     if (this.#dead.size < DEAD_MAX) this.#dead.set(id, { id, range: elementRange(slot, id), index });
-    this.#stepSoon(nowMs);
+    else this.#walkSoon(nowMs);
+    this.#reclaimAtMs = Math.min(this.#reclaimAtMs, nowMs + STEP_PAUSE_MS);
+    this.#keys.wakeAt(this.nextMs);
   }
 
   /** Starts a step if it is time. */
   tick(nowMs: number): void {
-    if (this.#isRunning || nowMs < this.#nextMs || this.#keys.isBusy) return;
-    if (this.#isClean()) {
-      this.#nextMs = nowMs + WALK_PAUSE_MS;
-      return;
-    }
+    if (nowMs < this.nextMs || this.#keys.isBusy) return;
+    const step = this.#reclaimDue(nowMs) ?? this.#walkDue(nowMs);
+    if (step === null) return;
     this.#isRunning = true;
-    this.#step(nowMs).then(() => {
+    step.then(() => {
       this.#isRunning = false;
-      this.#keys.wakeAt(this.#nextMs);
+      this.#keys.wakeAt(this.nextMs);
     }, this.#keys.readFailed);
   }
 
-  /** True if another walk would find nothing. */
-  #isClean(): boolean {
-    if (!this.#hasWalked || this.#dead.size > 0 || this.#lastingAt === null) return false;
-    if (this.#lastingAt < this.#killedAt) return false;
-    const { findsExpired, appliedIndex } = this.#keys;
-    return !findsExpired || (!this.#hasSkippedExpiry && this.#lastingAt === appliedIndex);
-  }
-
-  async #step(nowMs: number): Promise<void> {
+  #reclaimDue(nowMs: number): Promise<unknown> | null {
+    if (nowMs < this.#reclaimAtMs) return null;
     const due: DeadCollection[] = [];
     for (const dead of this.#dead.values()) {
       if (due.length === DEAD_PER_STEP || dead.index > this.#keys.appliedIndex) break;
       due.push(dead);
     }
-    if (due.length === 0) {
-      await this.#walk(nowMs);
-      return;
-    }
-    await allWhenSettled(due.map((dead) => this.#deleteSome(dead)));
-    this.#nextMs = nowMs;
+    if (due.length > 0) return allWhenSettled(due.map((dead) => this.#deleteSome(dead, nowMs)));
+    this.#reclaimAtMs = this.#dead.size === 0 ? Number.POSITIVE_INFINITY : nowMs + STEP_PAUSE_MS;
+    return null;
   }
 
-  async #deleteSome(dead: DeadCollection): Promise<void> {
+  #walkDue(nowMs: number): Promise<void> | null {
+    if (nowMs < this.#walkAtMs) return null;
+    if (!this.#isClean()) return this.#walk(nowMs);
+    this.#walkAtMs = nowMs + WALK_PAUSE_MS;
+    return null;
+  }
+
+  /** True if another walk would find nothing. */
+  #isClean(): boolean {
+    if (!this.#hasWalked || this.#lastingAt === null || this.#lastingAt < this.#killedAt) return false;
+    const { findsExpired, appliedIndex } = this.#keys;
+    return !findsExpired || (!this.#hasSkippedExpiry && this.#lastingAt === appliedIndex);
+  }
+
+  async #deleteSome(dead: DeadCollection, nowMs: number): Promise<void> {
     const { records, next } = await this.#read(dead.range, true);
     // A newer entry for the collection waits until LevelDB has all of its elements.
     if (this.#keys.isOver || this.#keys.isBusy || this.#dead.get(dead.id) !== dead) return;
+    const swept = records.length === 0 ? null : this.#keys.sweep(records);
+    if (swept?.areLasting === false) this.#walkSoon(nowMs);
     // If the sweep deletes nothing, the collection still exists, because its deletion was undone.
-    const isDead = records.length === 0 || this.#keys.sweep(records).count > 0;
-    if (isDead && next !== undefined) dead.range = { start: next, end: dead.range.end };
+    if (swept?.count !== 0 && next !== undefined) dead.range = { start: next, end: dead.range.end };
     else this.#dead.delete(dead.id);
   }
 
@@ -173,7 +181,7 @@ export class Sweeper {
     if (last === undefined && next === undefined) {
       this.#position = this.#range.start;
       this.#hasWalked = true;
-      this.#nextMs = nowMs + (this.#hasMissedFlush ? STEP_PAUSE_MS : WALK_PAUSE_MS);
+      this.#walkAtMs = nowMs + (this.#hasMissedFlush ? STEP_PAUSE_MS : WALK_PAUSE_MS);
       this.#hasMissedFlush = false;
       return;
     }
@@ -184,7 +192,7 @@ export class Sweeper {
     const hasReason = swept.count > 0 || this.#killedAt > 0 || this.#keys.findsExpired;
     this.#fruitlessSteps = hasReason ? 0 : this.#fruitlessSteps + 1;
     const pauseMs = this.#fruitlessSteps > FRUITLESS.steps ? FRUITLESS.pauseMs : STEP_PAUSE_MS;
-    this.#nextMs = swept.count > records.length * DENSE ? nowMs : nowMs + pauseMs;
+    this.#walkAtMs = swept.count > records.length * DENSE ? nowMs : nowMs + pauseMs;
     // The collection is alive and has no expired elements, so the walk skips the rest of its records.
     if (swept.count === 0 && !swept.mayHoldExpired && last !== undefined && isElement(last.recordKey))
       this.#position = rangeOfKeyRecord(last.recordKey).end;

@@ -1,6 +1,6 @@
 /**
- * Handles the records that the sweep finds. If a key is in memory, its object decides, because the record may be
- * outdated.
+ * Handles the records that the sweep finds. A record may be outdated, so a key in memory decides about its elements and
+ * its expiry.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
@@ -19,7 +19,7 @@ export interface Swept {
   readonly count: number;
   /** The last record is an element of a collection in which others may have expired. */
   readonly mayHoldExpired: boolean;
-  /** True if no record is dead and none needs another visit. */
+  /** True if no record needs another visit. */
   readonly areLasting: boolean;
 }
 
@@ -134,6 +134,7 @@ export class SweptKeys {
         areLasting = false;
         // A prepared transaction may commit at an earlier timestamp, so the deletion would hide its write.
         if (view.participants.locks.find(namespace, key)?.writer?.isPrepared === true) continue;
+        // The key may have been set again by a change that LevelDB does not have yet.
         if ((view.residents.peek(namespace, key)?.changedIndex ?? 0) > this.#host.appliedIndex) continue;
         // The record was read some time ago: since then the key may have been set and applied.
         if (this.#host.reader.readRecord(record.recordKey)?.timestamp !== record.timestamp) continue;
@@ -145,7 +146,7 @@ export class SweptKeys {
     return {
       count: swept,
       mayHoldExpired: findsExpired && collection.owner?.mayHoldExpired === true,
-      areLasting: areLasting && swept === 0,
+      areLasting,
     };
   }
 
