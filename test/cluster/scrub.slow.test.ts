@@ -185,6 +185,29 @@ describe('the scrub', () => {
     });
   }
 
+  it('gets past more old versions than a replica can read within the time of one comparison', async () => {
+    const bench = await Bench.start(['n1', 'n2', 'n3'], { 'version-retention': 3_600_000, 'scrub-rate': 0 });
+    for (let i = 0; i < 1_000; i++) await bench.call('SET', 'hot', `${i}`.padEnd(15_000, '.'));
+    const { time } = bench.world;
+    for (const name of bench.nodes.keys()) {
+      const { data } = bench.replica(name);
+      const scrubRange = data.scrubRange.bind(data);
+      const slowed = (iterator) => ({
+        next: (...limits) => new Promise((go) => time.after(30, go)).then(() => iterator.next(...limits)),
+        close: () => iterator.close(),
+      });
+      data.scrubRange = (view, ...rest) => scrubRange({ iterate: (range) => slowed(view.iterate(range)) }, ...rest);
+    }
+    await bench.call('CONFIG', 'SET', 'scrub-rate', '1gb', 'scrub-interval', '3600000');
+    await time.pass(120_000);
+    assert.deepEqual(
+      ['rounds', 'incompleteRanges', 'mismatches'].map((name) => bench.count(name)),
+      [bench.groups, 0, 0],
+    );
+    assert.ok(bench.count('records') > KEYS);
+    await bench.end();
+  });
+
   it('a leader that is in the minority hands over and is rebuilt', async () => {
     const bench = await Bench.start(THREE);
     const { leader } = bench;

@@ -37,9 +37,11 @@ const GROWTH_MAX = 4;
 export interface HashingCost {
   readonly readBytes: number;
   readonly readCount: number;
+  /** See ScrubbedRange. The hash cannot be compared then. */
+  readonly isCut: boolean;
 }
 
-const NO_COST: HashingCost = { readBytes: 0, readCount: 0 };
+export const NO_COST: HashingCost = { readBytes: 0, readCount: 0, isCut: false };
 
 type Told = (found: ScrubFinding['found'], cost: HashingCost) => void;
 
@@ -55,6 +57,7 @@ export interface ScrubParticipantHost {
 
 interface Hashing {
   readonly wanted: ScrubRequest;
+  readonly olderBytesMax: number;
   isOver: boolean;
   timer: TimerHandle | null;
 }
@@ -85,7 +88,7 @@ export class ScrubParticipant {
    * Calls `tell` once with the result, and not within this call if there is a hash; never if a later request has
    * cancelled this one.
    */
-  hash(wanted: ScrubRequest, tell: Told): void {
+  hash(wanted: ScrubRequest, tell: Told, olderBytesMax = Number.POSITIVE_INFINITY): void {
     const { group } = wanted;
     const replica = this.#host.replicaOf(group);
     this.#end(group);
@@ -93,7 +96,7 @@ export class ScrubParticipant {
       tell('missed', NO_COST);
       return;
     }
-    const hashing: Hashing = { wanted, isOver: false, timer: null };
+    const hashing: Hashing = { wanted, olderBytesMax, isOver: false, timer: null };
     this.#hashings.set(group, hashing);
     const finish: Told = (found, cost) => {
       if (hashing.isOver) return;
@@ -125,11 +128,12 @@ export class ScrubParticipant {
     hashing: Hashing,
     { data, finish }: { readonly data: DataAtIndex; readonly finish: Told },
   ): Promise<void> {
-    const { wanted } = hashing;
+    const { wanted, olderBytesMax } = hashing;
     const isStopped = (): boolean => hashing.isOver || this.#isClosed;
     let scrubbed: ScrubbedRange;
     try {
-      scrubbed = await replica.data.scrubRange(data.snapshot, wanted, { bytesMax: wanted.bytesMax, isStopped });
+      const limits = { bytesMax: wanted.bytesMax, olderBytesMax, isStopped };
+      scrubbed = await replica.data.scrubRange(data.snapshot, wanted, limits);
     } catch (error) {
       if (isStopped()) return;
       this.#failed(replica, wanted.index, error);
@@ -145,11 +149,11 @@ export class ScrubParticipant {
 
   async #checkPointReads(
     wanted: ScrubRequest,
-    { end, readBytes }: ScrubbedRange,
+    { end, readBytes, isCut }: ScrubbedRange,
     isOver: () => boolean,
   ): Promise<void> {
     const { group, start, index } = wanted;
-    if (readBytes === 0) return;
+    if (readBytes === 0 || isCut) return;
     // Copy the keys, so that a waiting check does not keep their buffers alive.
     const range = { start: Uint8Array.from(start), end: Uint8Array.from(end) };
     const check = async (isCancelled: () => boolean): Promise<void> => {

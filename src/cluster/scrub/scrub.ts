@@ -11,7 +11,9 @@
  * receives it before it can have applied any later entry. Each replica takes a snapshot exactly there
  * (partition/replica/scrub-point.ts), hashes the range (scrub-participant.ts), and sends the hash to the leader.
  *
- * - A *comparison* is one short range at one index. Replicas with the same records end it at the same key.
+ * - A *comparison* is one short range at one index. Replicas with the same records end it at the same key. If the
+ *   leader meets too many older versions, it begins again at once with a range that ends there. Otherwise the versions
+ *   of one busy key or queue could outlast every comparison.
  * - A *round* is every range of a partition once (scrub-rounds.ts). After a pause the next one begins.
  * - The results decide whether the round advances, repeats the range, or has a replica rebuilt (scrub-judge.ts).
  *
@@ -34,7 +36,13 @@ import type { Messenger } from '../messenger.ts';
 import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import { SCRUB_FINDING, SCRUB_REQUEST, SCRUB_VERDICT, type ScrubFinding, type ScrubRequest } from './scrub-codec.ts';
 import { type Findings, ScrubJudge } from './scrub-judge.ts';
-import { FAST_COMPARISON_BYTES, HASHING_MAX_MS, type HashingCost, ScrubParticipant } from './scrub-participant.ts';
+import {
+  FAST_COMPARISON_BYTES,
+  HASHING_MAX_MS,
+  type HashingCost,
+  NO_COST,
+  ScrubParticipant,
+} from './scrub-participant.ts';
 import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHost } from './scrub-rounds.ts';
 
 /**
@@ -44,6 +52,8 @@ import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHos
 const COMPARED = { seconds: 1 / 4, bytesMin: 64 * 1024, bytesMax: FAST_COMPARISON_BYTES };
 /** When replicas differ, the second comparison goes as far as the longest hash of the first, up to this size. */
 const COMPARED_AGAIN_BYTES = 4 * COMPARED.bytesMax;
+/** Older versions of one comparison. Each newest record has a copy among them, which alone must not reach this. */
+const OLDER_BYTES_MAX = 4 * COMPARED.bytesMax;
 /** Cost of a record besides its bytes, in bytes (measured: compat/bench/scrub.ts). */
 const RECORD_COST_BYTES = 512;
 /** Cost of a comparison besides its records, which limits the time for many small partitions. */
@@ -67,7 +77,8 @@ interface Comparison extends Findings {
   readonly endStep: () => number;
   /** Replicas whose result is still awaited, including the leader's. */
   awaitedCount: number;
-  cost: HashingCost;
+  /** In bytes, which count towards the rate. */
+  cost: number;
 }
 
 export class Scrub {
@@ -148,10 +159,12 @@ export class Scrub {
     if ('round' in next) this.#begin(next.round);
   }
 
-  #begin(round: ScrubRound): void {
+  /** `cut`: the end and the cost of an attempt that has met too many older versions. */
+  #begin(round: ScrubRound, cut?: { readonly end: Uint8Array; readonly cost: HashingCost }): void {
     const { node: self, messenger } = this.#host;
     const { replica, term, suspicion } = round;
     const { start, end } = rangeLeft(round);
+    const fixedEnd = cut?.end ?? suspicion?.end;
     const wanted: ScrubRequest = {
       group: replica.group,
       id: this.#calls.nextId(),
@@ -159,7 +172,7 @@ export class Scrub {
       // Later proposals have a greater index, and leave this node after the message.
       index: replica.lastIndex,
       start,
-      end: suspicion?.end ?? end,
+      end: fixedEnd ?? end,
       bytesMax: suspicion === null ? comparedBytes(this.#host.settings.values['scrub-rate']) : COMPARED_AGAIN_BYTES,
     };
     const comparison: Comparison = {
@@ -170,7 +183,7 @@ export class Scrub {
       awaitedCount: 1,
       missed: new Set(),
       found: new Map(),
-      cost: { readBytes: 0, readCount: 0 },
+      cost: costOf(cut?.cost ?? NO_COST),
     };
     this.#comparison = comparison;
     const done = (finding: CallOutcome<ScrubFinding>, node: NodeId): void => {
@@ -182,10 +195,13 @@ export class Scrub {
       if (this.#calls.start(id, SCRUB_REQUEST, wanted, { timeoutMs: ANSWER_MAX_MS, done })) comparison.awaitedCount++;
       else if (messenger.isUp(id)) comparison.missed.add(id);
     }
-    this.#participant.hash(wanted, (found, cost) => {
-      comparison.cost = cost;
-      this.#hear(comparison, self, found);
-    });
+    const hashed = (found: ScrubFinding['found'], cost: HashingCost): void => {
+      comparison.cost += costOf(cost);
+      if (!cost.isCut || typeof found === 'string') this.#hear(comparison, self, found);
+      // The new request cancels this one at the followers.
+      else if (this.#comparison === comparison && isCurrent(round)) this.#begin(round, { end: found.end, cost });
+    };
+    this.#participant.hash(wanted, hashed, fixedEnd === undefined ? OLDER_BYTES_MAX : undefined);
   }
 
   #hear(comparison: Comparison, from: NodeId, found: ScrubFinding['found']): void {
@@ -198,8 +214,7 @@ export class Scrub {
   #end(comparison: Comparison): void {
     this.#comparison = null;
     if (!isCurrent(comparison.round)) return;
-    const { readBytes, readCount } = comparison.cost;
-    this.#lastCost = COMPARISON_COST_BYTES + readBytes + readCount * RECORD_COST_BYTES;
+    this.#lastCost = COMPARISON_COST_BYTES + comparison.cost;
     this.#lastStartedMs = comparison.startedMs;
     this.#judge.judge(comparison);
     this.#tickAfter(Math.max(PAUSE_MS, comparison.endStep()));
@@ -208,6 +223,10 @@ export class Scrub {
   #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
+}
+
+function costOf({ readBytes, readCount }: HashingCost): number {
+  return readBytes + readCount * RECORD_COST_BYTES;
 }
 
 function comparedBytes(rate: number): number {

@@ -26,7 +26,7 @@ const SEED_B = 0x3c6ef372;
 
 /** See DataStore.scrubRange. */
 export async function scrubRange(view: DataSnapshot, range: RecordRange, limits: ScrubLimits): Promise<ScrubbedRange> {
-  const hash = new RangeHash(limits.bytesMax);
+  const hash = new RangeHash(limits);
   if (limits.isStopped()) return hash.found(range.start);
   for await (const records of chunksOf(view.iterate(range), CHUNK_COUNT_MAX, CHUNK_BYTES_MAX)) {
     const beyond = records.find((record) => !hash.take(record));
@@ -40,17 +40,22 @@ class RangeHash {
   damage: KahunaError<'DATA_DAMAGED'> | null = null;
   readonly #sums = new RecordHashes();
   readonly #bytesMax: number;
+  readonly #olderBytesMax: number;
+  #isCut = false;
   #bytes = 0;
   #readBytes = 0;
   #readCount = 0;
 
-  constructor(bytesMax: number) {
+  constructor({ bytesMax, olderBytesMax = Number.POSITIVE_INFINITY }: ScrubLimits) {
     this.#bytesMax = bytesMax;
+    this.#olderBytesMax = olderBytesMax;
   }
 
-  /** False for the first record (newest version) beyond the limit, which is not included. */
+  /** False for the first record beyond a limit, which is not included. */
   take(record: RawRecord): boolean {
     const { key, sealed } = record;
+    this.#isCut = this.#readBytes - this.#bytes >= this.#olderBytesMax;
+    if (this.#isCut) return false;
     const size = key.length + sealed.length;
     let isNewest = true;
     try {
@@ -75,6 +80,7 @@ class RangeHash {
       hash: this.#sums.toString(),
       count: this.#sums.count,
       end,
+      isCut: this.#isCut,
       readBytes: this.#readBytes,
       readCount: this.#readCount,
       damage: this.damage,

@@ -260,6 +260,8 @@ export interface ChangeQuery {
 export interface ScrubLimits {
   /** The scan ends at the first record boundary after this many bytes of newest versions. */
   readonly bytesMax: number;
+  /** `scrubRange` also ends after this many bytes of older versions. Replicas do not agree on where that is. */
+  readonly olderBytesMax?: number;
   /** Called between two reads of the store: true cancels the scan. Its result is meaningless then. */
   readonly isStopped: () => boolean;
 }
@@ -269,8 +271,10 @@ export interface ScrubbedRange {
   readonly hash: string;
   /** Number of newest records. */
   readonly count: number;
-  /** Key of the first newest record that was not scanned, or the end of the range. */
+  /** The first key that was not scanned, or the end of the range. */
   readonly end: Uint8Array;
+  /** True if the scan has ended because of `olderBytesMax`. */
+  readonly isCut: boolean;
   /** Bytes read, older versions included: the cost of the scan. */
   readonly readBytes: number;
   readonly readCount: number;
