@@ -85,11 +85,16 @@ describe('the keys that leave', () => {
     leader.submit('refused', ['MSET', 'n5', 'v', 'n6']);
     const kept = [...KEYS.filter((key, i) => ![3, 4].includes(i) && (i < 10 || i >= 20)), 'h', 'n1', 'n2', 'n3', 'n4'];
     const counts = leaving.since(before);
-    assert.equal(counts?.keys[0], kept.filter(isLeaving).length);
+    assert.equal(counts.keys[0], kept.filter(isLeaving).length);
     const expiring = kept.filter((key) => /^k\d*1$/.test(key) && key !== 'k21');
     assert.equal(counts.expiring[0], expiring.filter(isLeaving).length);
+    const undo = leader.leaderState.view.namespaces.flush(0, leader.leaderState.view.timestamp);
+    undo();
+    assert.deepEqual(leaving.since(before), counts);
     leader.submit('all', ['FLUSHDB']);
-    assert.equal(leaving.since(before), null);
+    for (const key of KEYS.slice(0, 9)) leader.submit(key, ['SET', key, 'v']);
+    const flushed = leaving.since(before);
+    assert.deepEqual([flushed.keys[0], flushed.expiring[0]], [KEYS.slice(0, 9).filter(isLeaving).length, 0]);
   });
 });
 

@@ -13,7 +13,7 @@ export class LeavingKeys {
   readonly #isLeaving: (key: string) => boolean;
   readonly #keys = new Array<number>(NAMESPACE_COUNT).fill(0);
   readonly #expiring = new Array<number>(DATABASE_COUNT).fill(0);
-  #isUnknown = false;
+  readonly #flushed = new Set<Namespace>();
 
   constructor(after: LogIndex, isLeaving: (key: string) => boolean) {
     this.after = after;
@@ -30,17 +30,22 @@ export class LeavingKeys {
     if (this.#isLeaving(key)) this.#expiring[database] = (this.#expiring[database] ?? 0) + change;
   }
 
-  /** A flush has deleted keys without looking at them. */
-  flushed(): void {
-    this.#isUnknown = true;
+  /** A flush has deleted all keys of the database, including those of the earlier count. Returns its undo. */
+  flushed(database: Namespace): () => void {
+    const [keys = 0, expiring = 0] = [this.#keys[database], this.#expiring[database]];
+    const wasFlushed = this.#flushed.has(database);
+    this.#flushed.add(database);
+    [this.#keys[database], this.#expiring[database]] = [0, 0];
+    return () => {
+      if (!wasFlushed) this.#flushed.delete(database);
+      [this.#keys[database], this.#expiring[database]] = [keys, expiring];
+    };
   }
 
-  /** The present counts, given the counts `before` at the start; null if they are not known. */
-  since(before: KeyCounts): KeyCounts | null {
-    if (this.#isUnknown) return null;
-    return {
-      keys: before.keys.map((count, namespace) => count + (this.#keys[namespace] ?? 0)),
-      expiring: before.expiring.map((count, database) => count + (this.#expiring[database] ?? 0)),
-    };
+  /** The present counts, given the counts `before` at the start. */
+  since(before: KeyCounts): KeyCounts {
+    const sums = (counts: readonly number[], changes: readonly number[]): number[] =>
+      counts.map((count, namespace) => (this.#flushed.has(namespace) ? 0 : count) + (changes[namespace] ?? 0));
+    return { keys: sums(before.keys, this.#keys), expiring: sums(before.expiring, this.#expiring) };
   }
 }

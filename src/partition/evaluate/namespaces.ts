@@ -141,9 +141,10 @@ export class Namespaces {
     this.#flushedAt[namespace] = timestamp;
     this.#flushIndex[namespace] = this.#batch.index;
     this.#count(namespace, -keyCount);
-    this.leaving?.flushed();
+    const undoLeaving = this.leaving?.flushed(namespace);
     this.#addExpiring(namespace, -expiringCount);
     return () => {
+      undoLeaving?.();
       this.#residents.restore(namespace, table);
       this.#flushedAt[namespace] = flushedAt;
       this.#flushIndex[namespace] = flushIndex;

@@ -280,12 +280,12 @@ export class LeaderState implements EvaluationContext {
   }
 
   /** Writes the split as the last entry of this term, unless a transaction is prepared. */
-  split(split: () => Split | null): boolean {
+  split(split: () => Split): boolean {
     if (this.locks.preparedCount > 0) return false;
     this.interrupt();
     this.closeBatch();
-    const wanted = this.locks.preparedCount === 0 ? split() : null;
-    if (wanted === null) return false;
+    if (this.locks.preparedCount > 0) return false;
+    const wanted = split();
     this.beginInBackground();
     this.batch.split(encode(SPLIT, wanted));
     this.view.clock.writeTime();

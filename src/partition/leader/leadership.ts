@@ -198,10 +198,10 @@ export class Leadership {
   }
 
   /**
-   * Hands slots over to a new group, if no transaction is prepared and `split` returns a split to write. Requests wait
-   * for the next term, which begins when the entry is applied.
+   * Hands slots over to a new group, if no transaction is prepared. Requests wait for the next term, which begins
+   * when the entry is applied.
    */
-  split(split: () => Split | null): boolean {
+  split(split: () => Split): boolean {
     return this.endTerm((leaderState) => leaderState.split(split));
   }
 

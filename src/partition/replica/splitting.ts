@@ -80,15 +80,10 @@ export async function splitPartition(
     // Only the leader state that began the count has kept it up to date.
     if (replica.leadership.activeLeaderState()?.view.namespaces.leaving !== leaving || !areVotersReady(replica))
       return false;
-    const isDone = replica.leadership.split(() => {
-      const counts = leaving.since(before);
-      return counts === null ? null : { first, at, last, group, counts };
-    });
-    return isDone || leaving.since(before) === null ? isDone : null;
+    return replica.leadership.split(() => ({ first, at, last, group, counts: leaving.since(before) })) || null;
   });
   if (isSplit !== false) return isSplit === true ? 'split' : { reason: 'cross-partition transactions are still open' };
-  if (replica.leadership.activeLeaderState() !== leader) return LEADER_CHANGED;
-  return areVotersReady(replica) ? { reason: 'a flush has outdated the count of its keys' } : VOTER_MISSING;
+  return areVotersReady(replica) ? LEADER_CHANGED : VOTER_MISSING;
 }
 
 /**
