@@ -170,6 +170,16 @@ describe('a store that exceeds its cache', () => {
     assert.equal(filter.needsRebuild, true);
   });
 
+  it('replaces a saturated filter, although it cannot count twice as many keys as it has scanned', async () => {
+    await add(4_000, 1);
+    const filter = new KeyFilter(store, 1_024);
+    while (ABSENT.every((key) => filter.mayHave(key))) await setImmediate();
+    for (let i = 4_000; i < 100_000; i++) filter.add(keyOf(i));
+    assert.equal(filter.needsRebuild, false);
+    for (let i = 0; i < 5_000; i++) filter.noteDeletion();
+    assert.equal(filter.needsRebuild, true);
+  });
+
   it('leaves the database to others when it is closed', async () => {
     await grow();
     await store.close();

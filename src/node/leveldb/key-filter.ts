@@ -18,6 +18,8 @@ const SCAN_PACE = { keys: 512, rest: 2 };
 const UNFILTERED_BYTE = 0xff;
 /** Longer keys count as present. Hashing the longest would block the thread for seconds. */
 const KEY_BYTES_MAX = 64 * 1024;
+/** A key is counted only if it sets a bit, and all bits are set after nearly five such keys for each byte. */
+const SATURATED_KEYS_PER_BYTE = 4;
 
 export class KeyFilter {
   readonly #store: Pick<KeyValueStore, 'iterator'>;
@@ -37,13 +39,16 @@ export class KeyFilter {
   }
 
   /**
-   * It is full with a key for each byte. The keys must also have doubled, so that scans cost little for each write.
+   * It is full with a key for each byte. The keys must also have doubled, so that scans cost little for each write,
+   * unless the filter is too full to count that far.
    * A new filter answers only for what it has scanned, and ends up as full unless many of the keys are gone.
    */
   get needsRebuild(): boolean {
     if (this.#state === 'failed') return true;
     if (this.#state !== 'complete' || 2 * this.#deletedCount < this.#addedCount) return false;
-    return this.#addedCount > Math.max(this.#words.byteLength, 2 * this.#scannedCount);
+    const bytes = this.#words.byteLength;
+    const isSaturated = this.#addedCount > SATURATED_KEYS_PER_BYTE * bytes && this.#deletedCount > this.#scannedCount;
+    return isSaturated || this.#addedCount > Math.max(bytes, 2 * this.#scannedCount);
   }
 
   add(key: Uint8Array): void {
