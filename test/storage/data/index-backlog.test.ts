@@ -91,6 +91,30 @@ describe('an index that receives more entries in a rest than a step handles', ()
   });
 });
 
+describe('an index whose entries become obsolete as fast as it is merged', () => {
+  it('ends its round after one merge, so that the other indexes get their turns', async () => {
+    const { index, add, createUpkeep } = createIndex();
+    add(100);
+    index.flush();
+    await index.settled();
+    let syncCount = 0;
+    // Each merge syncs, and all entries are obsolete again by then.
+    const upkeep = createUpkeep({
+      isExact: () => true,
+      isClosed: () => syncCount > 20,
+      sync: async () => {
+        syncCount++;
+        add(100);
+        index.flush();
+        await index.settled();
+        upkeep.changed(1_000);
+      },
+    });
+    assert.equal(await upkeep.round(), true);
+    assert.ok(syncCount > 0 && syncCount <= 3, `${syncCount} syncs; the search for orphans takes one, and a merge two`);
+  });
+});
+
 describe('a merge that becomes due while an index is written', () => {
   /** The number of rounds until the merge, with this random number and these further events. */
   async function roundsUntilMerge(random, { changeCount = 1, addedRuns = 1, isRead = false, hasSpace = true } = {}) {

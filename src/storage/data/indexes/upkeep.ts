@@ -86,6 +86,8 @@ export class Upkeep {
       const garbage = this.#isMostlyCancelled() ? 'cancelled' : await this.#sampleGarbage();
       const runs = garbage === 'little' ? similarRuns(index.runs) : index.runs;
       if (runs.length === 0 || !(await this.#merge(runs, garbage === 'unexplained'))) break;
+      // Steady writes can make such a merge due again at once, and the other indexes must get their turns.
+      if (garbage !== 'little') return true;
     }
     this.#skipping = {
       roundsLeft: Math.floor(SKIPPED_MAX.rounds * (background.random?.float() ?? 0)),
