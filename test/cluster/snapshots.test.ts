@@ -431,6 +431,33 @@ describe('sending a snapshot', () => {
     replica.core.term++;
     await bench.settle();
     assert.deepEqual(reports, ['1 true']);
+    bench.snapshotSender.sendCopy(replica, 1);
+    await bench.time.pass(50);
+    assert.equal(bench.opened.length, 2, 'the first copy still has the stream');
+  });
+
+  it('counts as the one that frees a full disk if the core asks for it first', async () => {
+    const { bench, replica } = await beginBacklog();
+    let begunCount = 0;
+    bench.snapshotSender.sendRelief(replica, 1, () => begunCount++);
+    await bench.settle();
+    bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
+    await bench.settle();
+    assert.equal(begunCount, 1);
+  });
+
+  it('to free a full disk does not count as begun while it waits for a large one of another partition', async () => {
+    const { bench, replica } = await beginSending();
+    const begun = [];
+    for (const group of [2, 3]) {
+      const followers = [{ id: 1, match: 0 }];
+      const core = { ...replica.core, followers: () => followers, confState: { ...CONF, voters: [1, 2, 3] } };
+      const large = { ...replica, group, core, data: { sizeOf: () => Promise.resolve(1e9) } };
+      bench.replicas.set(group, large);
+      bench.snapshotSender.sendRelief(large, 1, () => begun.push(group));
+      await bench.settle();
+    }
+    assert.deepEqual(begun, [2]);
   });
 
   it('to free a full disk ends the backlog that waits for that disk', async () => {

@@ -73,11 +73,6 @@ export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks
   readonly bytesPerSecond: () => number;
 }
 
-interface CatchUpEvents {
-  readonly onBegin: (() => void) | undefined;
-  readonly onInstalled: () => void;
-}
-
 export class SnapshotSender {
   /** The followers whose large snapshot has not begun yet. */
   readonly postponed = new WeakSet<FollowerProgress>();
@@ -86,6 +81,8 @@ export class SnapshotSender {
   readonly #transfers = new Map<string, NodeId>();
   /** Their last snapshot was not installed. */
   readonly #retried = new WeakSet<FollowerProgress>();
+  /** See `sendRelief`. The next snapshot counts, even if the core asks for it. */
+  readonly #onBegin = new WeakMap<FollowerProgress, () => void>();
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Map<string, SnapshotPurpose>();
   /** Keyed like `#sending`. */
@@ -154,10 +151,12 @@ export class SnapshotSender {
 
   /** Sends a snapshot to free a full disk (disk-relief.ts). The caller must ask again until `onBegin` is called. */
   sendRelief(replica: Replica, to: NodeId, onBegin: () => void): void {
+    const follower = followerOf(replica, to);
+    if (follower !== undefined) this.#onBegin.set(follower, onBegin);
     const backlog = this.#backlogs.get(nameOf(replica.group, to));
     // It would wait for the space that only this snapshot frees.
     if (backlog?.replacesSnapshot === true) backlog.stop();
-    else this.#tryCatchUp(replica, snapshotMessage(replica, to), onBegin);
+    else this.#tryCatchUp(replica, snapshotMessage(replica, to));
   }
 
   /** Sends the data of a replica to one whose own data is damaged (quarantine.ts). */
@@ -186,11 +185,11 @@ export class SnapshotSender {
   }
 
   /** If the result is true, the core gets a report later. */
-  #tryCatchUp(replica: Replica, message: Message, onBegin?: () => void): boolean {
+  #tryCatchUp(replica: Replica, message: Message): boolean {
     const { to } = message;
     const endStream = this.#mustWait(replica, to) ? null : this.#reserveStream(replica, to, SNAPSHOT_PURPOSES.catchUp);
     if (endStream === null) return false;
-    void this.#catchUp(replica, message, { onBegin, onInstalled: endStream })
+    void this.#catchUp(replica, message, endStream)
       .catch((error: unknown) => this.#failed(replica, to, error))
       .then((isInstalled) => {
         endStream();
@@ -223,7 +222,7 @@ export class SnapshotSender {
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
-  async #catchUp(replica: Replica, message: Message, { onBegin, onInstalled }: CatchUpEvents): Promise<boolean> {
+  async #catchUp(replica: Replica, message: Message, endStream: () => void): Promise<boolean> {
     const { to, term } = message;
     const isLarge = (await replica.data.sizeOf(replica.range)) >= LARGE_BYTES;
     const follower = followerOf(replica, to);
@@ -234,13 +233,14 @@ export class SnapshotSender {
     this.postponed.delete(follower);
     if (isLarge && !this.#retried.has(follower)) this.#transfers.set(nameOf(replica.group, to), to);
     this.#retried.add(follower);
-    onBegin?.();
+    this.#onBegin.get(follower)?.();
+    this.#onBegin.delete(follower);
     return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
       const isInstalled = await this.#deliver(replica, message, backlog);
       if (!isInstalled) return false;
       this.#retried.delete(follower);
       // The backlog may wait long for a full follower, and must not hold up other streams meanwhile.
-      onInstalled();
+      endStream();
       await backlog.send();
       return true;
     });
