@@ -91,6 +91,11 @@ export class Ghost {
     }
   }
 
+  /** Those that have ever had a replica. */
+  get groups(): readonly number[] {
+    return [...this.#groups.keys()];
+  }
+
   commitIndex(group: number): number {
     return this.#groups.get(group)?.commitIndex ?? 0;
   }

@@ -46,7 +46,7 @@ export function leftoversOf(world: World): readonly string[] {
     return [
       ...machine.disk.paths().filter((path) => TEMPORARY_FILE.test(path)),
       ...withoutReplica(cluster, records),
-      ...ofFormerGroups(cluster, machine, keys),
+      ...ofFormerGroups(cluster, machine, keys, world.ghost.groups),
       ...withoutOwner(machine, records),
       ...(history.heldFloor === 0 ? [...oldVersions(machine, records, data.keepsHistory), ...changeIndex(keys)] : []),
     ].map((what) => `${machine.name}: ${what}`);
@@ -61,13 +61,17 @@ function withoutReplica(cluster: ClusterNode, records: readonly Buffer[]): reado
   return slots.filter((slot) => !spans.some((span) => hasSlot(span, slot))).map((slot) => `records in slot ${slot}`);
 }
 
-function ofFormerGroups(cluster: ClusterNode, { device }: SimMachine, keys: readonly Buffer[]): readonly string[] {
+function ofFormerGroups(
+  cluster: ClusterNode,
+  { device }: SimMachine,
+  keys: readonly Buffer[],
+  groups: readonly number[],
+): readonly string[] {
   const { raftLog, replicas } = cluster.engine.durable;
   const withRecords = keys
     .filter((key) => [GROUP_RANGE, REPLACEMENT_RANGE, CHUNK_RANGE].some((range) => isWithin(key, range)))
     .map(groupOfKey);
-  const newest = Math.max(...withRecords, ...cluster.partitions().map(({ id }) => id));
-  const former = Array.from({ length: newest }, (_, i) => i + 1).filter((group) => !replicas.has(group));
+  const former = [...new Set([...withRecords, ...groups])].filter((group) => !replicas.has(group));
   return former.flatMap((group) => {
     if (withRecords.includes(group)) return [`the state of group ${group}`];
     if (device.read(carriedAnswersKey(group)) !== undefined) return [`the answers of group ${group}`];

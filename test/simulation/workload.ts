@@ -160,7 +160,7 @@ export class Actor {
   }
 
   /** Repeats an idempotent request that the rest of the workload needs, until it is answered or the run is stopping. */
-  async prepare(...request: Request): Promise<void> {
+  async setUp(...request: Request): Promise<void> {
     while ((await this.call(...request)).outcome.kind !== 'ok') if (!(await this.think())) return;
   }
 }

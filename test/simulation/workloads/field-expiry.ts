@@ -46,7 +46,7 @@ export class FieldExpiryWorkload implements Workload {
   }
 
   async #run(actor: Actor): Promise<void> {
-    await actor.prepare('HSET', LARGE, ...FILLING.flatMap((field) => [field, 0]));
+    await actor.setUp('HSET', LARGE, ...FILLING.flatMap((field) => [field, 0]));
     while (await actor.think()) {
       if (actor.random.chance(COUNT_CHANCE)) await this.#count(actor);
       else if (this.#fields.length === 0 || actor.random.chance(SET_CHANCE)) await this.#set(actor);

@@ -88,7 +88,7 @@ export class StreamWorkload implements Workload {
   }
 
   async #consume(actor: Actor): Promise<void> {
-    for (const stream of STREAMS) await actor.prepare('XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
+    for (const stream of STREAMS) await actor.setUp('XGROUP', 'CREATE', stream, GROUP, 0, 'MKSTREAM');
     while (await actor.think()) {
       const [count, waitMs] = [1 + actor.random.below(COUNT_MAX), 1 + actor.random.below(WAIT_MAX_MS)];
       const reader = ['GROUP', GROUP, actor.name, 'COUNT', count, 'BLOCK', waitMs] as const;

@@ -5,7 +5,7 @@
  */
 import type { Reply } from '../../../src/resp/reply.ts';
 import { type BankMove, type BankRead, checkBank } from '../checkers/bank.ts';
-import { Actor, actors, mustRead, type Operation, type Workload } from '../workload.ts';
+import { Actor, actors, mustRead, type Operation, unrefused, type Workload } from '../workload.ts';
 import type { Request, Stage } from './stage.ts';
 
 const HASHES = ['vault:a', 'vault:b', 'vault:c'];
@@ -48,16 +48,14 @@ export class VaultWorkload implements Workload {
   async #putTokens(): Promise<void> {
     const actor = new Actor(this.#stage, 'vault-tokens');
     for (const set of SETS) {
-      const put = () => actor.call('SADD', set, ...FILLING, ...(set === SETS[0] ? TOKENS : []));
-      let { outcome } = await put();
-      while (outcome.kind === 'failed' && (await actor.think())) ({ outcome } = await put());
+      const outcome = await unrefused(actor, 'SADD', set, ...FILLING, ...(set === SETS[0] ? TOKENS : []));
       if (outcome.kind !== 'ok') return;
     }
     this.#areTokensThere = true;
   }
 
   async #run(actor: Actor): Promise<void> {
-    for (const hash of HASHES) await actor.prepare('HSET', hash, ...FILLING.flatMap((field) => [field, 0]));
+    for (const hash of HASHES) await actor.setUp('HSET', hash, ...FILLING.flatMap((field) => [field, 0]));
     while (await actor.think()) {
       const kind = actor.random.below(this.#areTokensThere ? 7 : 4);
       if (kind === 0) await this.#total(actor);
