@@ -1,6 +1,7 @@
 /**
  * Doubles in the digits that Redis 7.2 prints (src/util.c d2string, deps/fpconv emit_digits): the shortest that read
- * back as the same number; whole numbers up to 2^62 without exponent; `inf`, `-inf`, `nan`, `-0`.
+ * back as the same number; whole numbers up to 2^62 without exponent; `inf`, `-inf`, `nan`, `-0`. ZSCAN and Lua use
+ * C's `%g` instead.
  *
  * JavaScript finds the same shortest digits but switches to exponents at other values (0.00001 and 1e21), so only the
  * digits are taken from it.

@@ -7,8 +7,7 @@
  * later, in the session's protocol; only booleans depend on the script's protocol.
  */
 import { unreachable } from '../base/assert.ts';
-import { formatG } from '../resp/double.ts';
-import { formatDouble } from '../resp/double.ts';
+import { formatDouble, formatG } from '../resp/double.ts';
 import { cString } from '../resp/errors.ts';
 import {
   BigNumberReply,

@@ -70,7 +70,7 @@ export interface SweepFindings {
   readonly isEnd: boolean;
   /** Smallest timestamp at which a version that this scan kept becomes garbage. */
   readonly nextGarbageAt: Timestamp;
-  /** At the end of draining: all deletions were durable when the scan began, and it found nothing but tombstones. */
+  /** At the end of a scan while history drains: all earlier deletions were durable, and it found only tombstones. */
   readonly isConclusive: boolean;
 }
 

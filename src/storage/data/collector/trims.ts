@@ -123,7 +123,7 @@ export class Trims {
     this.#rememberMark({ key, start });
   }
 
-  /** These keys have a new mark. Keeps them. */
+  /** These keys have a new or later mark. Keeps them. */
   areMarked(marked: readonly KeyStart[]): void {
     for (const mark of marked) this.#rememberMark(mark);
   }
