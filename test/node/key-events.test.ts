@@ -1,5 +1,7 @@
 /** Events of keys on complete nodes, as clients hear them: three nodes with eight partitions. */
 import assert from 'node:assert/strict';
+import { mock } from 'node:test';
+import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { OK, type Reply } from '../../src/resp/reply.ts';
 import { SmallCluster, type TestClient } from './small-cluster.ts';
 
@@ -145,5 +147,29 @@ describe('events of keys in a cluster', () => {
     await (await world.client('n1')).call('CONFIG', 'SET', 'notify-keyspace-events', '');
     await client.call('SET', 'k', 'v');
     assert.deepEqual(await heard(), []);
+  });
+});
+
+describe('the demand for events of keys', () => {
+  afterEach(() => mock.restoreAll());
+
+  it('does not include that of a removed node', async () => {
+    const world = new SmallCluster({ members: [...NAMES, 'n4'], values: { partitions: 1 } });
+    const nodes = [];
+    for (const name of world.members) nodes.push(await world.start(name));
+    await world.ready(...nodes);
+    const client = await world.client('n1');
+    assert.deepEqual(await client.call('CONFIG', 'SET', 'notify-keyspace-events', 'KA'), OK);
+    await world.time.pass(1_000);
+    assert.deepEqual(await client.call('KAHUNA.CLUSTER', 'REMOVE', 'n4'), OK);
+    await world.time.until(() => world.failures.some((line) => line.startsWith('n4 ended: removed')));
+    const told = mock.method(EventDemand.prototype, 'told');
+    assert.deepEqual(await client.call('CONFIG', 'SET', 'notify-keyspace-events', ''), OK);
+    await world.time.pass(1_000);
+    const demands = [...new Set(told.mock.calls.map((call) => call.this))];
+    assert.deepEqual(
+      demands.map((demand) => demand instanceof EventDemand && demand.classes),
+      [0, 0, 0],
+    );
   });
 });

@@ -187,6 +187,7 @@ function createHolds(
 /** Tells the components that the member list has changed. */
 function listChanged(components: NodeComponents, topology: LiveTopology, repartitioned: readonly GroupId[]): void {
   components.transport.setPeers(peersOf(topology));
+  components.eventDemand.forget((node) => topology.isRemoved(node));
   components.replicas.listChanged();
   components.leaderships.preferenceChanged();
   components.discovery.onChange();

@@ -16,6 +16,16 @@ export class EventDemand {
    */
   told(node: NodeId, bits: number): void {
     this.#bits.set(node, bits);
+    this.#combine();
+  }
+
+  /** Forgets the nodes that have been removed from the cluster. */
+  forget(isRemoved: (node: NodeId) => boolean): void {
+    for (const node of this.#bits.keys()) if (isRemoved(node)) this.#bits.delete(node);
+    this.#combine();
+  }
+
+  #combine(): void {
     this.classes = 0;
     for (const wanted of this.#bits.values()) this.classes |= heardClasses(wanted);
   }
