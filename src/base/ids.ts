@@ -24,6 +24,11 @@ export type NodeId = Flavoured<'NodeId'>;
 export const FORGOTTEN: NodeId = 2 ** 32;
 
 export const SLOT_COUNT = 16_384;
+/**
+ * The records of this namespace have no history. They belong to transactions, and a new leader must read all of them
+ * before it serves, so they must not leave versions behind. On disk.
+ */
+export const UNVERSIONED_NAMESPACE = 18;
 export const METADATA_GROUP: GroupId = 0;
 /** The group that keeps the ephemeral keys and locks in memory. It is not a partition. On the wire. */
 export const EPHEMERAL_GROUP: GroupId = 2 ** 32 - 1;

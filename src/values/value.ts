@@ -3,6 +3,7 @@
  * restoring the old reference undoes an evaluation, and comparing references shows what must be written. Large
  * collections alone change in place (collections/large.ts).
  */
+import { UNVERSIONED_NAMESPACE } from '../base/ids.ts';
 import { collectionDescriptors } from './collections/descriptor.ts';
 import type { TypeDescriptor } from './descriptor.ts';
 import { lockDescriptor } from './locks/descriptor.ts';
@@ -48,7 +49,7 @@ export const SEQUENCE_NAMESPACE = 17;
  * Intents and decisions of cross-partition transactions (partition/records/transaction-messages.ts); no command can access
  * it.
  */
-export const TRANSACTION_NAMESPACE = 18;
+export const TRANSACTION_NAMESPACE = UNVERSIONED_NAMESPACE;
 /** See commands/once/record.ts. */
 export const ONCE_NAMESPACE = 19;
 export const NAMESPACE_COUNT = 20;

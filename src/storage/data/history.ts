@@ -31,7 +31,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
-import { encodeHistoryStartKey, encodeVersionKey, isKeyRecord } from './keys.ts';
+import { encodeHistoryStartKey, encodeVersionKey, isKeyRecord, isVersioned } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import { HISTORY_KEY, type HistoryMode, sealMetadata, STORED_HISTORY, type StoredHistory } from './metadata.ts';
 import { sealedTimestamp, sealTombstone, startsHistory } from './records.ts';
@@ -163,6 +163,7 @@ export class History {
     if (this.#mode === 'off') return;
     let oldest = Number.POSITIVE_INFINITY;
     for (const change of changes) {
+      if (!isVersioned(change.key)) continue;
       oldest = Math.min(oldest, change.timestamp);
       if (change.sealed === null) this.#putTombstone(batch, change);
       else if (this.#mode === 'on') batch.put(encodeVersionKey(change.key, change.timestamp), change.sealed);
@@ -196,7 +197,7 @@ export class History {
 
   /** True if the version that the change replaces may have no copy yet, so that it must be read. */
   #mayCopy({ key, replaces, timestamp, isReplacedUnknown = false }: RecordChange): boolean {
-    if (replaces === 0) return false;
+    if (replaces === 0 || !isVersioned(key)) return false;
     return replaces <= this.#since || replaces === timestamp || isReplacedUnknown || !isKeyRecord(key);
   }
 

@@ -35,7 +35,7 @@
  * split or a snapshot would have to handle two ranges).
  */
 import { assert } from '../../base/assert.ts';
-import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
+import { SLOT_COUNT, type Slot, type Timestamp, UNVERSIONED_NAMESPACE } from '../../base/ids.ts';
 import { writeLatin1 } from '../../base/latin1.ts';
 import { bareId, namesSlot, slotOfId } from '../../base/subrecord-ids.ts';
 import { StoredDamage } from './damage.ts';
@@ -196,6 +196,10 @@ export function slotOfRecord(recordKey: Uint8Array): Slot {
 /** The namespace in a record key. */
 export function namespaceOfRecord(recordKey: Uint8Array): number {
   return recordKey[2] ?? 0;
+}
+
+export function isVersioned(recordKey: Uint8Array): boolean {
+  return namespaceOfRecord(recordKey) !== UNVERSIONED_NAMESPACE;
 }
 
 /** True for an element of a collection, or what belongs to one. */

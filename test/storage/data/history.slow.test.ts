@@ -4,10 +4,11 @@
  */
 import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../../src/base/errors.ts';
-import { SLOT_COUNT } from '../../../src/base/ids.ts';
+import { SLOT_COUNT, UNVERSIONED_NAMESPACE } from '../../../src/base/ids.ts';
 import {
   decodeRecordKey,
   encodePageKey,
+  encodeRecordKey,
   encodeVersionKey,
   isHistoryStart,
   slotOfRecord,
@@ -290,6 +291,24 @@ describe('data store: history', () => {
       );
     });
   }
+
+  it('keeps no versions of the records of transactions, and deletes those that an earlier build has kept', async () => {
+    const node = new Node(1);
+    const record = (name) => encodeRecordKey(SLOT, UNVERSIONED_NAMESPACE, name);
+    const stored = () => node.device.keys().filter((one) => slotOfRecord(one) === SLOT);
+    const data = await node.open({ history: ON });
+    const [old, recent] = [record('old'), record('recent')];
+    const sealed = (name) => sealRecord(name, 10, Buffer.from('x'));
+    await apply(data, 1, [{ key: recent, sealed: sealed(recent), timestamp: 10, replaces: 0 }], 1);
+    await apply(data, 1, [{ key: recent, sealed: null, timestamp: 20, replaces: 10 }], 2);
+    assert.deepEqual(stored(), []);
+    const install = await data.beginInstall(2, [slotRange(SLOT, SLOT)], 0);
+    await install.write([{ key: encodeVersionKey(old, 10), sealed: sealed(old) }]);
+    await install.finish(applied(1));
+    assert.equal(stored().length, 1);
+    await data.collect(0, 100);
+    assert.deepEqual(stored(), []);
+  });
 
   it('draining ends although keys are deleted and set again all the time', async () => {
     const data = await new Node(1).open({ history: ON });

@@ -33,6 +33,7 @@ import {
   allRecords,
   isHistoryStart,
   isKeyRecord,
+  isVersioned,
   keyPrefixLength,
   recordKeyLength,
   slotEnd,
@@ -175,6 +176,12 @@ export class Sweep {
       const recordLength = recordKeyLength(stored);
       if (stored.length === recordLength) {
         this.#enter(stored, recordLength, true);
+        continue;
+      }
+      // Earlier builds have written these, and no reader wants them.
+      if (!isVersioned(stored)) {
+        batch.delete(stored);
+        deletedCount++;
         continue;
       }
       if (this.#recordKey.compare(stored, 0, recordLength) !== 0) this.#enter(stored, recordLength, false);
