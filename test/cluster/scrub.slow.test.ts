@@ -208,6 +208,29 @@ describe('the scrub', () => {
     await bench.end();
   });
 
+  it('gets past a queue that moves faster than the rate', async () => {
+    const bench = await Bench.start(['n1', 'n2', 'n3'], { 'scrub-rate': 0 });
+    const messages = Array.from({ length: 100 }, () => 'm'.repeat(1_000));
+    for (let i = 0; i < 3; i++) await bench.call('RPUSH', 'queue', ...messages);
+    await bench.call('CONFIG', 'SET', 'scrub-rate', '64kb', 'scrub-interval', '3600000');
+    for (let second = 0; second < 80; second++) {
+      await bench.call('RPUSH', 'queue', ...messages);
+      await bench.call('LPOP', 'queue', '100');
+      await bench.world.time.pass(1_000);
+    }
+    assert.deepEqual([bench.count('rounds'), bench.count('mismatches')], [bench.groups, 0]);
+    await bench.end();
+  });
+
+  it('compares all of a large collection that stays', async () => {
+    const bench = await Bench.start(['n1', 'n2', 'n3'], { 'scrub-rate': 0 });
+    await bench.call('RPUSH', 'list', ...Array.from({ length: 400 }, () => 'm'.repeat(1_000)));
+    await bench.call('CONFIG', 'SET', 'scrub-rate', '64kb', 'scrub-interval', '3600000');
+    await bench.world.time.until(() => bench.count('rounds') === bench.groups, 120_000);
+    assert.ok(bench.count('records') > KEYS + 400);
+    await bench.end();
+  });
+
   it('a leader that is in the minority hands over and is rebuilt', async () => {
     const bench = await Bench.start(THREE);
     const { leader } = bench;

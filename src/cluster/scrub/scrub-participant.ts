@@ -22,6 +22,7 @@ import type { Random, TimerHandle, Timers } from '../../base/platform.ts';
 import { isDamage } from '../../partition/damage.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from '../../partition/replica/scrub-point.ts';
+import { emptyTailAfter } from '../../storage/data/scrub.ts';
 import type { RecordRange, ScrubbedRange } from '../../storage/data/types.ts';
 import { DeferredReads } from './deferred-reads.ts';
 import type { ScrubFinding, ScrubRequest, ScrubVerdict } from './scrub-codec.ts';
@@ -33,17 +34,21 @@ export const FAST_COMPARISON_BYTES = 1024 * 1024;
 /** A range may grow before its point reads are checked. What exceeds this factor is left to the next round. */
 const GROWTH_MAX = 4;
 
-/** The cost of hashing at this node's own replica. */
-export interface HashingCost {
-  readonly readBytes: number;
-  readonly readCount: number;
-  /** See ScrubbedRange. The hash cannot be compared then. */
-  readonly isCut: boolean;
+/** What only the leader asks of its own replica. */
+export interface OwnOptions {
+  readonly olderBytesMax?: number;
+  readonly wantsTail?: boolean;
 }
 
-export const NO_COST: HashingCost = { readBytes: 0, readCount: 0, isCut: false };
+/** What only the leader learns from its own replica. */
+export interface OwnDetails extends Pick<ScrubbedRange, 'readBytes' | 'readCount' | 'isCut'> {
+  /** If it was wanted and the hash ends in a collection: the range after that collection's last entry. */
+  readonly tail: RecordRange | null;
+}
 
-type Told = (found: ScrubFinding['found'], cost: HashingCost) => void;
+const NO_DETAILS: OwnDetails = { readBytes: 0, readCount: 0, isCut: false, tail: null };
+
+type Told = (found: ScrubFinding['found'], details: OwnDetails) => void;
 
 export interface ScrubParticipantHost {
   readonly timers: Timers;
@@ -57,7 +62,7 @@ export interface ScrubParticipantHost {
 
 interface Hashing {
   readonly wanted: ScrubRequest;
-  readonly olderBytesMax: number;
+  readonly options: OwnOptions;
   isOver: boolean;
   timer: TimerHandle | null;
 }
@@ -88,31 +93,31 @@ export class ScrubParticipant {
    * Calls `tell` once with the result, and not within this call if there is a hash; never if a later request has
    * cancelled this one.
    */
-  hash(wanted: ScrubRequest, tell: Told, olderBytesMax = Number.POSITIVE_INFINITY): void {
+  hash(wanted: ScrubRequest, tell: Told, options: OwnOptions = {}): void {
     const { group } = wanted;
     const replica = this.#host.replicaOf(group);
     this.#end(group);
     if (this.#isClosed || replica === undefined || !isWithin(wanted, replica.range)) {
-      tell('missed', NO_COST);
+      tell('missed', NO_DETAILS);
       return;
     }
-    const hashing: Hashing = { wanted, olderBytesMax, isOver: false, timer: null };
+    const hashing: Hashing = { wanted, options, isOver: false, timer: null };
     this.#hashings.set(group, hashing);
-    const finish: Told = (found, cost) => {
+    const finish: Told = (found, details) => {
       if (hashing.isOver) return;
       this.#end(group);
       const { resumeCount } = replica.applier;
       this.#answered.set(group, { term: wanted.term, id: wanted.id, resumeCount });
-      tell(found, cost);
+      tell(found, details);
     };
     hashing.timer = this.#host.timers.after(HASHING_MAX_MS, () => {
       hashing.timer = null;
-      finish('missed', NO_COST);
+      finish('missed', NO_DETAILS);
     });
     whenAppliedExactly(replica, wanted.index, (data) => {
       if (data === null || hashing.isOver) {
         data?.snapshot.release();
-        finish('missed', NO_COST);
+        finish('missed', NO_DETAILS);
         return;
       }
       const reading = this.#read(replica, hashing, { data, finish }).finally(() => {
@@ -128,23 +133,25 @@ export class ScrubParticipant {
     hashing: Hashing,
     { data, finish }: { readonly data: DataAtIndex; readonly finish: Told },
   ): Promise<void> {
-    const { wanted, olderBytesMax } = hashing;
+    const { wanted, options } = hashing;
     const isStopped = (): boolean => hashing.isOver || this.#isClosed;
     let scrubbed: ScrubbedRange;
+    let tail: RecordRange | null = null;
     try {
-      const limits = { bytesMax: wanted.bytesMax, olderBytesMax, isStopped };
+      const limits = { ...options, bytesMax: wanted.bytesMax, isStopped };
       scrubbed = await replica.data.scrubRange(data.snapshot, wanted, limits);
+      if (options.wantsTail === true && !isStopped()) tail = await emptyTailAfter(replica.data, scrubbed.end);
     } catch (error) {
       if (isStopped()) return;
       this.#failed(replica, wanted.index, error);
-      finish(isDamage(error) ? 'damaged' : 'missed', NO_COST);
+      finish(isDamage(error) ? 'damaged' : 'missed', NO_DETAILS);
       return;
     }
     if (isStopped()) return;
     if (scrubbed.damage === null) await this.#checkPointReads(wanted, scrubbed, isStopped);
     else this.#failed(replica, wanted.index, scrubbed.damage);
     const isKnown = replica.isQuarantined;
-    finish(isKnown ? 'damaged' : hashOf(scrubbed, data.state), scrubbed);
+    finish(isKnown ? 'damaged' : hashOf(scrubbed, data.state), { ...scrubbed, tail });
   }
 
   async #checkPointReads(

@@ -5,7 +5,7 @@
  * does not know how far the previous one came. If every round began at the front, a cluster with frequent changes of
  * leader would never reach the end of a large partition.
  */
-import { equalBytes } from '../../base/bytes.ts';
+import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import type { GroupId, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Clock, Random } from '../../base/platform.ts';
@@ -49,13 +49,18 @@ export interface Suspicion {
   readonly end: Uint8Array;
 }
 
-/** The round of a partition. Only this file changes it, besides `suspicion`. */
+/** The round of a partition. Only this file changes it, besides `suspicion` and `tail`. */
 export interface ScrubRound {
   readonly term: Term;
   readonly replica: Replica;
   /** Key at which it began, and will end. */
   readonly from: Uint8Array;
   cursor: Uint8Array;
+  /**
+   * The end of the collection at the cursor, which was empty when the cursor entered it. It is left to the next round,
+   * because a queue can grow faster than it is compared.
+   */
+  tail: RecordRange | null;
   /** True once it has passed the end of the partition and continues from its beginning. */
   hasWrapped: boolean;
   /** When it was planned, monotonic ms. */
@@ -134,6 +139,7 @@ export class ScrubRounds {
       replica,
       from,
       cursor: from,
+      tail: null,
       hasWrapped: false,
       plannedMs: this.#nowMs(),
       dueMs: this.#nowMs() + Math.min(afterMs, this.#host.settings.values['scrub-interval']),
@@ -159,6 +165,10 @@ export class ScrubRounds {
     const isPartOver = equalBytes(end, rangeLeft(round).end);
     const hasBeenAround = round.hasWrapped || equalBytes(round.from, replica.range.start);
     round.cursor = isPartOver ? replica.range.start : end;
+    if (round.tail !== null && compareBytes(end, round.tail.start) >= 0) {
+      if (!isPartOver && compareBytes(end, round.tail.end) < 0) round.cursor = round.tail.end;
+      round.tail = null;
+    }
     round.hasWrapped ||= isPartOver;
     if (isPartOver && hasBeenAround) this.#end(round);
   }

@@ -36,13 +36,7 @@ import type { Messenger } from '../messenger.ts';
 import { type CallOutcome, PeerCalls } from '../peer-calls.ts';
 import { SCRUB_FINDING, SCRUB_REQUEST, SCRUB_VERDICT, type ScrubFinding, type ScrubRequest } from './scrub-codec.ts';
 import { type Findings, ScrubJudge } from './scrub-judge.ts';
-import {
-  FAST_COMPARISON_BYTES,
-  HASHING_MAX_MS,
-  type HashingCost,
-  NO_COST,
-  ScrubParticipant,
-} from './scrub-participant.ts';
+import { FAST_COMPARISON_BYTES, HASHING_MAX_MS, type OwnDetails, ScrubParticipant } from './scrub-participant.ts';
 import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHost } from './scrub-rounds.ts';
 
 /**
@@ -52,7 +46,7 @@ import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHos
 const COMPARED = { seconds: 1 / 4, bytesMin: 64 * 1024, bytesMax: FAST_COMPARISON_BYTES };
 /** When replicas differ, the second comparison goes as far as the longest hash of the first, up to this size. */
 const COMPARED_AGAIN_BYTES = 4 * COMPARED.bytesMax;
-/** Older versions of one comparison. Each newest record has a copy among them, which alone must not reach this. */
+/** Older versions of one comparison. It exceeds the copies that the newest records have among them. */
 const OLDER_BYTES_MAX = 4 * COMPARED.bytesMax;
 /** Cost of a record besides its bytes, in bytes (measured: compat/bench/scrub.ts). */
 const RECORD_COST_BYTES = 512;
@@ -160,11 +154,10 @@ export class Scrub {
   }
 
   /** `cut`: the end and the cost of an attempt that has met too many older versions. */
-  #begin(round: ScrubRound, cut?: { readonly end: Uint8Array; readonly cost: HashingCost }): void {
+  #begin(round: ScrubRound, cut?: { readonly end: Uint8Array; readonly cost: number }): void {
     const { node: self, messenger } = this.#host;
     const { replica, term, suspicion } = round;
     const { start, end } = rangeLeft(round);
-    const fixedEnd = cut?.end ?? suspicion?.end;
     const wanted: ScrubRequest = {
       group: replica.group,
       id: this.#calls.nextId(),
@@ -172,7 +165,7 @@ export class Scrub {
       // Later proposals have a greater index, and leave this node after the message.
       index: replica.lastIndex,
       start,
-      end: fixedEnd ?? end,
+      end: cut?.end ?? suspicion?.end ?? end,
       bytesMax: suspicion === null ? comparedBytes(this.#host.settings.values['scrub-rate']) : COMPARED_AGAIN_BYTES,
     };
     const comparison: Comparison = {
@@ -183,7 +176,7 @@ export class Scrub {
       awaitedCount: 1,
       missed: new Set(),
       found: new Map(),
-      cost: costOf(cut?.cost ?? NO_COST),
+      cost: cut?.cost ?? 0,
     };
     this.#comparison = comparison;
     const done = (finding: CallOutcome<ScrubFinding>, node: NodeId): void => {
@@ -195,13 +188,16 @@ export class Scrub {
       if (this.#calls.start(id, SCRUB_REQUEST, wanted, { timeoutMs: ANSWER_MAX_MS, done })) comparison.awaitedCount++;
       else if (messenger.isUp(id)) comparison.missed.add(id);
     }
-    const hashed = (found: ScrubFinding['found'], cost: HashingCost): void => {
-      comparison.cost += costOf(cost);
-      if (!cost.isCut || typeof found === 'string') this.#hear(comparison, self, found);
+    const hashed = (found: ScrubFinding['found'], { readBytes, readCount, isCut, tail }: OwnDetails): void => {
+      comparison.cost += readBytes + readCount * RECORD_COST_BYTES;
+      round.tail ??= tail;
+      if (!isCut || typeof found === 'string') this.#hear(comparison, self, found);
       // The new request cancels this one at the followers.
-      else if (this.#comparison === comparison && isCurrent(round)) this.#begin(round, { end: found.end, cost });
+      else if (this.#comparison === comparison && isCurrent(round))
+        this.#begin(round, { end: found.end, cost: comparison.cost });
     };
-    this.#participant.hash(wanted, hashed, fixedEnd === undefined ? OLDER_BYTES_MAX : undefined);
+    const options = cut === undefined ? { olderBytesMax: OLDER_BYTES_MAX, wantsTail: round.tail === null } : {};
+    this.#participant.hash(wanted, hashed, options);
   }
 
   #hear(comparison: Comparison, from: NodeId, found: ScrubFinding['found']): void {
@@ -223,10 +219,6 @@ export class Scrub {
   #nowMs(): number {
     return this.#host.platform.clock.monotonicMs();
   }
-}
-
-function costOf({ readBytes, readCount }: HashingCost): number {
-  return readBytes + readCount * RECORD_COST_BYTES;
 }
 
 function comparedBytes(rate: number): number {

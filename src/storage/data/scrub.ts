@@ -9,14 +9,14 @@
  *
  * Two lanes of MurmurHash3 (x86, 32 bits, Appleby) with different seeds and multipliers, mixed at the end.
  *
- * The scan also checks every seal, those of older versions included. Its length may be limited in bytes. The limit
+ * The scan also checks every seal, those of older versions included. Its length may be limited in bytes. `bytesMax`
  * counts only newest records, so replicas with equal records stop at the same key.
  */
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
-import { recordKeyLength } from './keys.ts';
+import { isElement, keyAbove, keyPrefixLength, prefixRange, recordKeyLength } from './keys.ts';
 import { chunksOf } from './snapshot.ts';
-import type { DataSnapshot, RawRecord, RecordRange, ScrubbedRange, ScrubLimits } from './types.ts';
+import type { DataSnapshot, RawRecord, RecordRange, RecordSource, ScrubbedRange, ScrubLimits } from './types.ts';
 import { checkRawRecord } from './versions.ts';
 
 export const CHUNK_COUNT_MAX = 256;
@@ -34,6 +34,15 @@ export async function scrubRange(view: DataSnapshot, range: RecordRange, limits:
     if (limits.isStopped()) return hash.found(range.start);
   }
   return hash.found(range.end);
+}
+
+/** The part of a collection's range that lies after its last entry; null unless `key` is in a collection. */
+export async function emptyTailAfter(source: RecordSource, key: Uint8Array): Promise<RecordRange | null> {
+  if (!isElement(key)) return null;
+  const { end } = prefixRange(key.subarray(0, keyPrefixLength(key)));
+  const iterator = source.iterate({ start: key, end }, { keysOnly: true, isReverse: true });
+  const [last] = await iterator.next(1, CHUNK_BYTES_MAX).finally(() => iterator.close());
+  return { start: last === undefined ? key : keyAbove(last.key), end };
 }
 
 class RangeHash {
