@@ -5,10 +5,11 @@
 import assert from 'node:assert/strict';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { decode, encode, timestamp } from '../../src/base/schema.ts';
+import { slotOfKey } from '../../src/base/slots.ts';
 import { ChangeLists } from '../../src/partition/records/changes/changed-records.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { type KeyFilter, readPastChanges } from '../../src/partition/records/past/past-changes.ts';
+import { type KeyFilter, readPastChanges, TOO_MANY_VERSIONS } from '../../src/partition/records/past/past-changes.ts';
 import {
   CHANGES_PAGE,
   CHANGES_SINCE,
@@ -19,8 +20,10 @@ import {
 } from '../../src/partition/records/past/past-changes-codec.ts';
 import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
+import { encodeRecordKey } from '../../src/storage/data/keys.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
-import { withSeeds } from '../storage/data/support.ts';
+import { apply, Node, withSeeds } from '../storage/data/support.ts';
 import { TestLeader } from './leader.ts';
 import { A, B, outcomeOf, put, shown, valuesOf, World } from './transaction-world.ts';
 
@@ -79,6 +82,20 @@ function logged(leader: TestLeader, { after, upTo }: Range, isWanted: (key: stri
 }
 
 describe('past changes', () => {
+  it('are refused if one key has more versions than fit into a page', async () => {
+    const data = await new Node(1).open({ history: { retentionMs: 1, heldFloor: 0 } });
+    const slot = slotOfKey('k');
+    const key = encodeRecordKey(slot, 0, 'k');
+    const changes = Array.from({ length: 101_000 }, (_, i) => {
+      return { key, sealed: sealRecord(key, i + 1, Buffer.of(1)), timestamp: i + 1, replaces: i };
+    });
+    await apply(data, 1, changes, 1);
+    const leader = { data, applier: { state: emptyPartitionState(BLANK_CONF) }, slots: { first: slot, last: slot } };
+    const upTo = (last) => past(leader, { after: 0, upTo: last }, { isPrefix: false, text: 'k' });
+    await assert.rejects(upTo(101_000), { reply: TOO_MANY_VERSIONS });
+    assert.equal((await upTo(500)).length, 500);
+  });
+
   it('are those that were committed, each once, for any two timestamps and any keys', async () => {
     await withSeeds(1, 2, async (seed) => {
       const random = new SeededRandom(seed);

@@ -4,12 +4,15 @@
  * answered from its result. Requests do not wait for the end of a long search: it continues in the background, and a
  * repeated request joins it.
  *
+ * A leader reads the versions of a key newest first, and refuses if they are too many. The search then covers a shorter
+ * time, and the next one at most twice as much, so that catching up takes time in proportion to the changes.
+ *
  * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
-import type { ChangesPage, KeyFilter } from '../../partition/records/past/past-changes.ts';
+import { type ChangesPage, type KeyFilter, TOO_MANY_VERSIONS } from '../../partition/records/past/past-changes.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { KeyChange } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
@@ -46,6 +49,8 @@ export interface Found {
   readonly after: Timestamp;
   readonly upTo: Timestamp;
   readonly changes: readonly KeyChange[];
+  /** True if it ends before the time that was asked for. */
+  readonly isShortened: boolean;
 }
 
 interface Search {
@@ -87,8 +92,10 @@ export class PastSearch {
   }
 
   #begin(name: string, searched: Searched): Search {
+    const before = this.found(searched, searched.after - 1);
+    const spanMax = before?.isShortened === true ? 2 * (before.upTo - before.after) : Number.POSITIVE_INFINITY;
     // While this search was queued, another may have found the same changes.
-    const done = this.#last.then(() => this.found(searched, searched.after) ?? this.#search(searched));
+    const done = this.#last.then(() => this.found(searched, searched.after) ?? this.#search(searched, spanMax));
     const search: Search = { name, after: searched.after, found: null, done };
     this.#last = done.then(
       (found) => {
@@ -107,23 +114,41 @@ export class PastSearch {
     this.#searches = [];
   }
 
-  async #search({ database, filter, after, upTo }: Searched): Promise<Found> {
+  async #search(searched: Searched, spanMax: number): Promise<Found> {
+    const { database, filter, after } = searched;
     const { groups } = this.#host.topology;
-    const oldest = new OldestChanges(upTo);
+    const oldest = new OldestChanges(Math.min(searched.upTo, after + spanMax));
     const read = async (group: GroupId): Promise<void> => {
-      let start: Uint8Array = new Uint8Array(0);
-      do {
-        const page = await this.#host.calls.changes(group, { database, filter, after, upTo: oldest.upTo, start });
+      for (let start: Uint8Array = new Uint8Array(0); ; ) {
+        const { upTo } = oldest;
+        const page = await this.#host.calls.changes(group, { database, filter, after, upTo, start }).catch(noPage);
+        if (page === null) {
+          oldest.upTo = Math.min(oldest.upTo, after + Math.ceil((upTo - after) / 2));
+          continue;
+        }
         oldest.add(page, database);
+        if (page.next.length === 0) return;
         start = page.next;
-      } while (start.length > 0);
+      }
     };
     const slot = filter.isPrefix ? slotOfPrefix(filter.text) : slotOfKey(filter.text);
     await Promise.all((slot === null ? groups : [this.#host.topology.groupOfSlot(slot)]).map(read));
-    if (groups !== this.#host.topology.groups) return this.#search({ database, filter, after, upTo });
+    if (groups !== this.#host.topology.groups) return this.#search(searched, spanMax);
     oldest.trim();
-    return { after, upTo: oldest.upTo, changes: oldest.changes };
+    const isShortened = oldest.upTo < searched.upTo;
+    // What a transaction writes after a flush has the next revision, and must stay with it.
+    const last = oldest.changes.at(-1);
+    if (isShortened && last?.kind === 'flushed' && last.timestamp === oldest.upTo && oldest.upTo - 1 > after) {
+      oldest.upTo--;
+      oldest.trim();
+    }
+    return { after, upTo: oldest.upTo, changes: oldest.changes, isShortened };
   }
+}
+
+function noPage(error: unknown): null {
+  if (error instanceof ReplyError && error.reply.text === TOO_MANY_VERSIONS.text) return null;
+  throw error;
 }
 
 function nameOf({ database, filter }: Pick<Searched, 'database' | 'filter'>): string {

@@ -6,6 +6,7 @@
 import type { Slot, Timestamp } from '../../../base/ids.ts';
 import type { Infer } from '../../../base/schema.ts';
 import { slotOfKey, slotOfPrefix } from '../../../base/slots.ts';
+import { fail, tryAgain } from '../../../resp/errors.ts';
 import { decodeRecordKey, keyPrefixRange, keyRange, slotOfRecord } from '../../../storage/data/keys.ts';
 import type { Budget, Version } from '../../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
@@ -21,6 +22,9 @@ import { typeOfChange } from '../changes/committed-changes.ts';
 export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 1024 * 1024 };
 /** Reading this many changes in the change index costs as much as reading one key. */
 const CHANGES_PER_KEY = 32;
+/** A page has all versions of its last key. With more changes than this, the caller must ask for a shorter time. */
+const PAGE_CHANGES_MAX = 100_000;
+export const TOO_MANY_VERSIONS = tryAgain('a key has too many versions in that time range');
 const NO_PAGE = new Uint8Array(0);
 
 export type KeyFilter = ChangesSince['filter'];
@@ -28,7 +32,7 @@ export type ChangesWanted = Omit<ChangesSince, 'database'> & { readonly namespac
 export type ChangesPage = Infer<typeof CHANGES_PAGE>;
 type PastChange = ChangesPage['changes'][number];
 
-/** Rejects with HistoryGone, or with 'DATA_DAMAGED'. */
+/** Rejects with HistoryGone, with TOO_MANY_VERSIONS, or with 'DATA_DAMAGED'. */
 export async function readPastChanges(
   source: Omit<PastSource, 'slotOf'>,
   wanted: ChangesWanted,
@@ -50,9 +54,11 @@ export async function readPastChanges(
     const range = { start, end: rangeIn(last).end };
     const iterator = changed.iterateKeys(source, { range, select, after, at: upTo, budget });
     const changes: PastChange[] = [];
-    for await (const versions of iterator)
+    for await (const versions of iterator) {
       for (const version of versions)
         if (version.timestamp > after && !isSwept(version, timestamps)) changes.push(changeOf(version));
+      if (changes.length > PAGE_CHANGES_MAX) fail(TOO_MANY_VERSIONS);
+    }
     const next = iterator.cursor?.next ?? (last < slots.last ? rangeIn(last + 1).start : NO_PAGE);
     const page = { changes, flushes: wanted.start.length > 0 ? [] : flushes, next };
     return { page, nextSlot: next.length === 0 ? last + 1 : slotOfRecord(next) };

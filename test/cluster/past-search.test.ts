@@ -1,0 +1,38 @@
+/** The search for old changes. The test plays a partition whose only key has one version at each timestamp. */
+import assert from 'node:assert/strict';
+import { PastSearch } from '../../src/cluster/changes/past-search.ts';
+import { TOO_MANY_VERSIONS } from '../../src/partition/records/past/past-changes.ts';
+import { fail } from '../../src/resp/errors.ts';
+
+const PAGE_CHANGES_MAX = 100_000;
+const WATCHED = { database: 0, filter: { isPrefix: false, text: 'k' } };
+
+function searchIn(flushes = []) {
+  const work = { readCount: 0 };
+  const changes = async (_group, { after, upTo }) => {
+    work.readCount += Math.min(upTo - after, PAGE_CHANGES_MAX);
+    if (upTo - after > PAGE_CHANGES_MAX) fail(TOO_MANY_VERSIONS);
+    const versions = Array.from({ length: upTo - after }, (_, i) => ({ key: 'k', timestamp: upTo - i, type: 1 }));
+    return { changes: versions, flushes: flushes.filter((at) => at > after && at <= upTo), next: Buffer.alloc(0) };
+  };
+  return { work, search: new PastSearch({ topology: { groups: [1], groupOfSlot: () => 1 }, calls: { changes } }) };
+}
+
+describe('a search behind a busy key', () => {
+  it('finds each change once and in order, with work in proportion to them', async () => {
+    const { work, search } = searchIn();
+    const upTo = 300_000;
+    for (let after = 0; after < upTo; ) {
+      const found = await search.find({ ...WATCHED, after, upTo });
+      assert.ok(found.changes.every(({ timestamp }, i) => timestamp === after + 1 + i));
+      assert.equal(found.upTo, after + found.changes.length);
+      after = found.upTo;
+    }
+    assert.ok(work.readCount < 3 * upTo, `${work.readCount} versions were read`);
+  });
+
+  it('does not end between a flush and the writes of its transaction', async () => {
+    const found = await searchIn([19_999]).search.find({ ...WATCHED, after: 0, upTo: 30_000 });
+    assert.equal(found.upTo, 19_998);
+  });
+});
