@@ -169,7 +169,8 @@ export class CommandExecutor {
   /** Reserves the reply's slot and preserves the session order while a session command is in progress. */
   #await(session: Session, entry: CommandEntry, argv: readonly Buffer[], outcome: Promise<Reply>): void {
     const startedMs = this.#context.platform.clock.monotonicMs();
-    // A WAIT inside EXEC begins later, so no message overtakes the reads of a transaction.
+    // WAIT, WAITAOF and KAHUNA.WATCH set `replicaWait` before their first `await`. Inside EXEC they run after this
+    // point, so no message overtakes the transaction's reads.
     const slot = new ReplySlot(session.protocol, session.isSilent, session.replicaWait !== null);
     session.append(slot);
     if (entry.data !== null) this.#recorder.feedMonitors(session, entry, argv);

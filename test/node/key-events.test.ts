@@ -153,6 +153,14 @@ describe('events of keys in a cluster', () => {
 describe('the demand for events of keys', () => {
   afterEach(() => mock.restoreAll());
 
+  it('ends when the last node that has wanted events is removed', () => {
+    const demand = new EventDemand();
+    demand.told(2, 0xffff);
+    assert.notEqual(demand.classes, 0);
+    demand.forget((node) => node === 2);
+    assert.equal(demand.classes, 0);
+  });
+
   it('does not include that of a removed node', async () => {
     const world = new SmallCluster({ members: [...NAMES, 'n4'], values: { partitions: 1 } });
     const nodes = [];

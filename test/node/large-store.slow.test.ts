@@ -175,8 +175,9 @@ describe('a store that exceeds its cache', () => {
     const filter = new KeyFilter(store, 1_024);
     while (ABSENT.every((key) => filter.mayHave(key))) await setImmediate();
     for (let i = 4_000; i < 100_000; i++) filter.add(keyOf(i));
+    for (let i = 0; i < 3_000; i++) filter.noteDeletion();
     assert.equal(filter.needsRebuild, false);
-    for (let i = 0; i < 5_000; i++) filter.noteDeletion();
+    for (let i = 0; i < 2_000; i++) filter.noteDeletion();
     assert.equal(filter.needsRebuild, true);
   });
 

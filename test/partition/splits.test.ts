@@ -73,6 +73,7 @@ describe('the keys that leave', () => {
     for (const key of KEYS) leader.submit(key, ['SET', key, 'v', ...(key.endsWith('1') ? ['PX', '100000'] : [])]);
     leader.submit('large', ['HSET', 'h', ...Array.from({ length: 400 }, (_, i) => `f${i}`)]);
     leader.submit('gone', ['DEL', 'k3', 'k4']);
+    for (const key of KEYS) leader.submit(key, ['COPY', 'k0', key, 'DB', '1']);
     await leader.settle();
     const leaving = leader.leaderState.countLeaving(MIDDLE);
     assert.ok(leaving !== null);
@@ -88,12 +89,14 @@ describe('the keys that leave', () => {
     assert.equal(counts.keys[0], kept.filter(isLeaving).length);
     const expiring = kept.filter((key) => /^k\d*1$/.test(key) && key !== 'k21');
     assert.equal(counts.expiring[0], expiring.filter(isLeaving).length);
-    const undo = leader.leaderState.view.namespaces.flush(0, leader.leaderState.view.timestamp);
-    undo();
+    const flushAndUndo = () => leader.leaderState.view.namespaces.flush(0, leader.leaderState.view.timestamp)();
+    flushAndUndo();
     assert.deepEqual(leaving.since(before), counts);
     leader.submit('all', ['FLUSHDB']);
     for (const key of KEYS.slice(0, 9)) leader.submit(key, ['SET', key, 'v']);
+    flushAndUndo();
     const flushed = leaving.since(before);
+    assert.equal(flushed.keys[1], KEYS.filter(isLeaving).length);
     assert.deepEqual([flushed.keys[0], flushed.expiring[0]], [KEYS.slice(0, 9).filter(isLeaving).length, 0]);
   });
 });

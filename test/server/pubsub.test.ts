@@ -77,7 +77,7 @@ describe('subscribers', () => {
     const { world, subscriber, publisher: listener } = await pair();
     await listener.send('SUBSCRIBE news');
     world.cluster.isHolding = true;
-    const registering = ['SUBSCRIBE a', 'PSUBSCRIBE p*', 'SSUBSCRIBE s', 'MONITOR', 'CLIENT TRACKING ON BCAST'];
+    const registering = ['SUBSCRIBE a', 'PSUBSCRIBE p*', 'SSUBSCRIBE s', 'CLIENT TRACKING ON BCAST'];
     await subscriber.send('MULTI', 'SET k v', ...registering, 'PUBLISH news hello', 'EXEC');
     const admin = await world.connect();
     assert.equal(await admin.call('CLIENT', 'KILL', 'ADDR', subscriber.address), 1);

@@ -81,7 +81,7 @@ export class SnapshotSender {
   readonly #transfers = new Map<string, NodeId>();
   /** Their last snapshot was not installed. */
   readonly #retried = new WeakSet<FollowerProgress>();
-  /** See `sendRelief`. The next snapshot counts, even if the core asks for it. */
+  /** See `sendRelief`. The next snapshot counts as the one that frees the disk, even if the core asks for it. */
   readonly #onBegin = new WeakMap<FollowerProgress, () => void>();
   /** Streams that have not ended, by group and receiver. */
   readonly #sending = new Map<string, SnapshotPurpose>();

@@ -18,7 +18,7 @@ const SCAN_PACE = { keys: 512, rest: 2 };
 const UNFILTERED_BYTE = 0xff;
 /** Longer keys count as present. Hashing the longest would block the thread for seconds. */
 const KEY_BYTES_MAX = 64 * 1024;
-/** A key is counted only if it sets a bit, and all bits are set after nearly five such keys for each byte. */
+/** A key is counted only if it sets a bit, so the count stops at nearly five for each byte. This leaves a margin. */
 const SATURATED_KEYS_PER_BYTE = 4;
 
 export class KeyFilter {

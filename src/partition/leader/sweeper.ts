@@ -11,7 +11,7 @@
  * walk of the next leader finds the rest.
  *
  * A walk reads the whole partition, so steady traffic must not cause one. After a walk that has left nothing to delete,
- * the next one waits for a flush, or for more deleted collections than can be remembered. Without an expiry index,
+ * the next one waits for a flush, or for a deleted collection that could not be remembered or handled. Without an expiry index,
  * walks also go on while something expires, and after any change.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
@@ -134,9 +134,11 @@ export class Sweeper {
 
   #reclaimDue(nowMs: number): Promise<unknown> | null {
     if (nowMs < this.#reclaimAtMs) return null;
+    const { appliedIndex, lastChangeIndex } = this.#keys;
     const due: DeadCollection[] = [];
     for (const dead of this.#dead.values()) {
-      if (due.length === DEAD_PER_STEP || dead.index > this.#keys.appliedIndex) break;
+      // If the deletion was undone, its entry may never be written.
+      if (due.length === DEAD_PER_STEP || Math.min(dead.index, lastChangeIndex) > appliedIndex) break;
       due.push(dead);
     }
     if (due.length > 0) return allWhenSettled(due.map((dead) => this.#deleteSome(dead, nowMs)));

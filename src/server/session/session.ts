@@ -402,7 +402,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /**
    * The client has lost the right to its connection. It gets the replies that are owed, since it may have made that
-   * change itself, unless it is blocked: that wait may never end.
+   * change itself. A blocked client is closed at once, because its wait may never end.
    */
   expel(): void {
     if (this.isBlocked) this.kill();

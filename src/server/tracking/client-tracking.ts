@@ -4,6 +4,7 @@ import type { Protocol, Reply } from '../../resp/reply.ts';
 import { upperAt } from '../arguments.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import { SUBSCRIPTION_BYTES } from '../limits.ts';
+import type { Request } from '../wrapped-command.ts';
 
 export interface TrackingOptions {
   /** Id of the client that gets the messages; 0 = the client itself. */
@@ -69,11 +70,6 @@ export class ClientTracking {
   }
 }
 
-interface Command {
-  readonly entry: CommandEntry;
-  readonly argv: readonly Buffer[];
-}
-
 /** A client, as its tracking uses it. */
 export interface TrackingClient {
   readonly id: number;
@@ -82,11 +78,11 @@ export interface TrackingClient {
   readonly subscriptions: object | null;
   readonly mark: Pick<WriteMark, 'authorAt'>;
   /** The blocking command that it waits for, if any. */
-  readonly blockedWork: Command | null;
+  readonly blockedWork: Request | null;
   setTracking(tracking: ClientTracking | null): void;
   push(message: Reply): void;
   /** The commands that are not answered and whose keys are tracked. */
-  unansweredReads(): Iterable<Command>;
+  unansweredReads(): Iterable<Request>;
   /**
    * Calls `reached` when the replies to its earlier requests have been written; never if the client leaves before.
    * A blocking command does not delay it.

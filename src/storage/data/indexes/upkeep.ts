@@ -82,19 +82,20 @@ export class Upkeep {
       this.#skipping.roundsLeft--;
       return true;
     }
-    while (!background.isClosed()) {
+    // Steady writes can make a merge of all runs due again at once, and the other indexes must get their turns.
+    let hasMergedAll = false;
+    while (!hasMergedAll && !background.isClosed()) {
       const garbage = this.#isMostlyCancelled() ? 'cancelled' : await this.#sampleGarbage();
       const runs = garbage === 'little' ? similarRuns(index.runs) : index.runs;
       if (runs.length === 0 || !(await this.#merge(runs, garbage === 'unexplained'))) break;
-      // Steady writes can make such a merge due again at once, and the other indexes must get their turns.
-      if (garbage !== 'little') return true;
+      hasMergedAll = garbage !== 'little';
     }
     this.#skipping = {
       roundsLeft: Math.floor(SKIPPED_MAX.rounds * (background.random?.float() ?? 0)),
       runsMax: index.runs.length + SKIPPED_MAX.runs,
       readCount: index.readCount,
     };
-    return hasJournal && !isResting;
+    return hasMergedAll || (hasJournal && !isResting);
   }
 
   #maySkip(): boolean {
