@@ -1,4 +1,4 @@
-/** The search for old changes. The test plays a partition whose only key has one version at each timestamp. */
+/** The search for old changes. The test plays a partition whose only key has a version at each timestamp up to `last`. */
 import assert from 'node:assert/strict';
 import { PastSearch } from '../../src/cluster/changes/past-search.ts';
 import { TOO_MANY_VERSIONS } from '../../src/partition/records/past/past-changes.ts';
@@ -7,9 +7,10 @@ import { fail } from '../../src/resp/errors.ts';
 const PAGE_CHANGES_MAX = 100_000;
 const WATCHED = { database: 0, filter: { isPrefix: false, text: 'k' } };
 
-function searchIn(flushes = []) {
+function searchIn({ flushes = [], last = Infinity } = {}) {
   const work = { readCount: 0 };
-  const changes = async (_group, { after, upTo }) => {
+  const changes = async (_group, wanted) => {
+    const [after, upTo] = [wanted.after, Math.max(wanted.after, Math.min(wanted.upTo, last))];
     work.readCount += Math.min(upTo - after, PAGE_CHANGES_MAX);
     if (upTo - after > PAGE_CHANGES_MAX) fail(TOO_MANY_VERSIONS);
     const versions = Array.from({ length: upTo - after }, (_, i) => ({ key: 'k', timestamp: upTo - i, type: 1 }));
@@ -31,8 +32,16 @@ describe('a search behind a busy key', () => {
     assert.ok(work.readCount < 3 * upTo, `${work.readCount} versions were read`);
   });
 
+  it('crosses a long quiet time after a burst in a few steps', async () => {
+    const { search } = searchIn({ last: 70_000 });
+    let [after, stepCount] = [0, 0];
+    for (; after < 1e12 && stepCount < 20; stepCount++)
+      after = (await search.find({ ...WATCHED, after, upTo: 1e12 })).upTo;
+    assert.ok(stepCount <= 6, `${stepCount} searches`);
+  });
+
   it('does not end between a flush and the writes of its transaction', async () => {
-    const found = await searchIn([19_999]).search.find({ ...WATCHED, after: 0, upTo: 30_000 });
+    const found = await searchIn({ flushes: [19_999] }).search.find({ ...WATCHED, after: 0, upTo: 30_000 });
     assert.equal(found.upTo, 19_998);
   });
 });

@@ -9,7 +9,12 @@ import { slotOfKey } from '../../src/base/slots.ts';
 import { ChangeLists } from '../../src/partition/records/changes/changed-records.ts';
 import { CommittedChanges, type KeyChange } from '../../src/partition/records/changes/committed-changes.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
-import { type KeyFilter, readPastChanges, TOO_MANY_VERSIONS } from '../../src/partition/records/past/past-changes.ts';
+import {
+  CHANGES_BUDGET,
+  type KeyFilter,
+  readPastChanges,
+  TOO_MANY_VERSIONS,
+} from '../../src/partition/records/past/past-changes.ts';
 import {
   CHANGES_PAGE,
   CHANGES_SINCE,
@@ -82,7 +87,7 @@ function logged(leader: TestLeader, { after, upTo }: Range, isWanted: (key: stri
 }
 
 describe('past changes', () => {
-  it('are refused if one key has more versions than fit into a page', async () => {
+  it('are refused if one key has more versions than fit into a page, or into its time', async () => {
     const data = await new Node(1).open({ history: { retentionMs: 1, heldFloor: 0 } });
     const slot = slotOfKey('k');
     const key = encodeRecordKey(slot, 0, 'k');
@@ -90,10 +95,19 @@ describe('past changes', () => {
       return { key, sealed: sealRecord(key, i + 1, Buffer.of(1)), timestamp: i + 1, replaces: i };
     });
     await apply(data, 1, changes, 1);
-    const leader = { data, applier: { state: emptyPartitionState(BLANK_CONF) }, slots: { first: slot, last: slot } };
-    const upTo = (last) => past(leader, { after: 0, upTo: last }, { isPrefix: false, text: 'k' });
-    await assert.rejects(upTo(101_000), { reply: TOO_MANY_VERSIONS });
-    assert.equal((await upTo(500)).length, 500);
+    const source = {
+      snapshot: data.snapshot(),
+      state: emptyPartitionState(BLANK_CONF),
+      slots: { first: slot, last: slot },
+    };
+    const read = (upTo, isLate) => {
+      const wanted = { after: 0, upTo, namespace: 0, filter: { isPrefix: false, text: 'k' }, start: Buffer.alloc(0) };
+      return readPastChanges(source, wanted, { budget: { ...CHANGES_BUDGET, isLate: () => isLate } });
+    };
+    await assert.rejects(read(101_000, false), { reply: TOO_MANY_VERSIONS });
+    await assert.rejects(read(5_000, true), { reply: TOO_MANY_VERSIONS });
+    assert.equal((await read(5_000, false)).changes.length, 5_000);
+    assert.equal((await read(500, true)).changes.length, 500);
   });
 
   it('are those that were committed, each once, for any two timestamps and any keys', async () => {

@@ -5,7 +5,8 @@
  * repeated request joins it.
  *
  * A leader reads the versions of a key newest first, and refuses if they are too many. The search then covers a shorter
- * time, and the next one at most twice as much, so that catching up takes time in proportion to the changes.
+ * time. After a search that had to end early, the next one covers at most twice as much time, so that the work of
+ * catching up is in proportion to the changes.
  *
  * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time.
  */
@@ -93,7 +94,8 @@ export class PastSearch {
 
   #begin(name: string, searched: Searched): Search {
     const before = this.found(searched, searched.after - 1);
-    const spanMax = before?.isShortened === true ? 2 * (before.upTo - before.after) : Number.POSITIVE_INFINITY;
+    const isBusy = before?.isShortened === true && before.changes.length > 0;
+    const spanMax = isBusy ? 2 * (before.upTo - before.after) : Number.POSITIVE_INFINITY;
     // While this search was queued, another may have found the same changes.
     const done = this.#last.then(() => this.found(searched, searched.after) ?? this.#search(searched, spanMax));
     const search: Search = { name, after: searched.after, found: null, done };

@@ -58,7 +58,8 @@ export interface ScrubRound {
   cursor: Uint8Array;
   /**
    * The end of the collection at the cursor, which was empty when the cursor entered it. It is left to the next round,
-   * because a queue can grow faster than it is compared.
+   * because a queue can grow faster than it is compared. A stream's pending entries grow in its middle, and are not
+   * covered by this.
    */
   tail: RecordRange | null;
   /** True once it has passed the end of the partition and continues from its beginning. */

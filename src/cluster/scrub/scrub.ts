@@ -46,7 +46,7 @@ import { isCurrent, rangeLeft, type ScrubRound, ScrubRounds, type ScrubRoundsHos
 const COMPARED = { seconds: 1 / 4, bytesMin: 64 * 1024, bytesMax: FAST_COMPARISON_BYTES };
 /** When replicas differ, the second comparison goes as far as the longest hash of the first, up to this size. */
 const COMPARED_AGAIN_BYTES = 4 * COMPARED.bytesMax;
-/** Older versions of one comparison. It exceeds the copies that the newest records have among them. */
+/** Older versions of one comparison. It exceeds the copies of the newest records in a first comparison. */
 const OLDER_BYTES_MAX = 4 * COMPARED.bytesMax;
 /** Cost of a record besides its bytes, in bytes (measured: compat/bench/scrub.ts). */
 const RECORD_COST_BYTES = 512;
@@ -73,6 +73,7 @@ interface Comparison extends Findings {
   awaitedCount: number;
   /** In bytes, which count towards the rate. */
   cost: number;
+  tail: OwnDetails['tail'];
 }
 
 export class Scrub {
@@ -177,6 +178,7 @@ export class Scrub {
       missed: new Set(),
       found: new Map(),
       cost: cut?.cost ?? 0,
+      tail: null,
     };
     this.#comparison = comparison;
     const done = (finding: CallOutcome<ScrubFinding>, node: NodeId): void => {
@@ -190,14 +192,14 @@ export class Scrub {
     }
     const hashed = (found: ScrubFinding['found'], { readBytes, readCount, isCut, tail }: OwnDetails): void => {
       comparison.cost += readBytes + readCount * RECORD_COST_BYTES;
-      round.tail ??= tail;
+      comparison.tail = tail;
       if (!isCut || typeof found === 'string') this.#hear(comparison, self, found);
       // The new request cancels this one at the followers.
       else if (this.#comparison === comparison && isCurrent(round))
         this.#begin(round, { end: found.end, cost: comparison.cost });
     };
-    const options = cut === undefined ? { olderBytesMax: OLDER_BYTES_MAX, wantsTail: round.tail === null } : {};
-    this.#participant.hash(wanted, hashed, options);
+    const olderBytesMax = cut === undefined ? OLDER_BYTES_MAX : Number.POSITIVE_INFINITY;
+    this.#participant.hash(wanted, hashed, { olderBytesMax, wantsTail: round.tail === null });
   }
 
   #hear(comparison: Comparison, from: NodeId, found: ScrubFinding['found']): void {
@@ -212,7 +214,11 @@ export class Scrub {
     if (!isCurrent(comparison.round)) return;
     this.#lastCost = COMPARISON_COST_BYTES + comparison.cost;
     this.#lastStartedMs = comparison.startedMs;
+    const { round } = comparison;
+    const { cursor } = round;
     this.#judge.judge(comparison);
+    // A repetition of the range may end in another collection.
+    if (round.cursor !== cursor) round.tail ??= comparison.tail;
     this.#tickAfter(Math.max(PAUSE_MS, comparison.endStep()));
   }
 

@@ -10,8 +10,8 @@
  *   3 varint length of the group, group, id   a pending entry: values/streams/pending-index.ts
  *   4 id                                      an entry: values/streams/entry.ts
  *
- * values/streams/stream-state.ts describes the collection's state. Storage, transactions and backups therefore need to
- * know nothing about streams.
+ * values/streams/stream-state.ts describes the collection's state. As all of this is an ordinary collection, storage,
+ * transactions and backups need to know nothing about streams.
  */
 import { assert } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP } from '../../base/in-steps.ts';

@@ -11,8 +11,8 @@
  * walk of the next leader finds the rest.
  *
  * A walk reads the whole partition, so steady traffic must not cause one. After a walk that has left nothing to delete,
- * the next one waits for a flush, or for a deleted collection that could not be remembered or handled. Without an expiry index,
- * walks also go on while something expires, and after any change.
+ * the next one waits for a flush, or for a deleted collection that did not fit into the list or was being renamed.
+ * Without an expiry index, walks also go on while something expires, and after any change.
  */
 import type { LogIndex, Slot } from '../../base/ids.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';

@@ -9,7 +9,7 @@
  * - `on`: each change also writes its own copy under its timestamp; a deletion writes a tombstone. So every version is
  *   written by the log entry that created it, and replaying the log restores it. That is why the *new* version is
  *   copied and not the replaced one, which may be lost completely after a power cut. The price is that the newest
- *   version is stored twice.
+ *   version is stored twice. The records of transactions get no versions (`isVersioned`).
  * - `draining`: history was switched off, but versions still exist. As `off`, but a deletion still writes its
  *   tombstone: otherwise an older version would reappear if history is switched on again. The collector ends this mode
  *   when a pass, begun after everything was made durable, finds nothing but tombstones.

@@ -20,7 +20,7 @@ import type { ListedChange } from './change-pieces.ts';
 import type { Garbage } from './collector/garbage.ts';
 import type { History } from './history.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
-import { encodeVersionKey, isHistoryStart, isWithin, recordKeyLength } from './keys.ts';
+import { encodeVersionKey, isHistoryStart, isVersioned, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
   EMPTY_GROUP,
@@ -193,7 +193,7 @@ function addRecord(batch: StoreBatch, record: RawRecord, install: Install): bool
   if (timestamp > install.timestampMax) install.timestampMax = timestamp;
   if (record.key.length > recordLength && !install.keepsVersions) return false;
   batch.put(record.key, record.sealed);
-  if (record.key.length === recordLength && install.keepsVersions) {
+  if (record.key.length === recordLength && install.keepsVersions && isVersioned(record.key)) {
     batch.put(encodeVersionKey(record.key, timestamp), record.sealed);
   }
   return true;

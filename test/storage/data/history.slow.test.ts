@@ -303,11 +303,14 @@ describe('data store: history', () => {
     await apply(data, 1, [{ key: recent, sealed: null, timestamp: 20, replaces: 10 }], 2);
     assert.deepEqual(stored(), []);
     const install = await data.beginInstall(2, [slotRange(SLOT, SLOT)], 0);
-    await install.write([{ key: encodeVersionKey(old, 10), sealed: sealed(old) }]);
+    await install.write([
+      { key: encodeVersionKey(old, 10), sealed: sealed(old) },
+      { key: recent, sealed: sealed(recent) },
+    ]);
     await install.finish(applied(1));
-    assert.equal(stored().length, 1);
+    assert.equal(stored().length, 2);
     await data.collect(0, 100);
-    assert.deepEqual(stored(), []);
+    assert.deepEqual(stored(), [Buffer.from(recent)]);
   });
 
   it('draining ends although keys are deleted and set again all the time', async () => {

@@ -57,7 +57,9 @@ export async function readPastChanges(
     for await (const versions of iterator) {
       for (const version of versions)
         if (version.timestamp > after && !isSwept(version, timestamps)) changes.push(changeOf(version));
-      if (changes.length > PAGE_CHANGES_MAX) fail(TOO_MANY_VERSIONS);
+      // Without a busy key, the budget ends a page before it has this many.
+      const isLate = changes.length > 2 * CHANGES_BUDGET.entries && budget.isLate?.() === true;
+      if (isLate || changes.length > PAGE_CHANGES_MAX) fail(TOO_MANY_VERSIONS);
     }
     const next = iterator.cursor?.next ?? (last < slots.last ? rangeIn(last + 1).start : NO_PAGE);
     const page = { changes, flushes: wanted.start.length > 0 ? [] : flushes, next };
