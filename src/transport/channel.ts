@@ -77,6 +77,7 @@ export class Channel {
   peer: Identity | null = null;
   /** The node that the other end says it is, proved or not; 0 before. */
   declaredNode = 0;
+  purpose: Purpose | 0 = 0;
   readonly #options: ChannelOptions;
   readonly #reader = new FrameReader(HANDSHAKE_BYTES_MAX);
   readonly #writer = new LinkWriter(16 * 1024);
@@ -347,6 +348,7 @@ export class Channel {
 
   #established(peer: Identity, purpose: Purpose): void {
     this.peer = peer;
+    this.purpose = purpose;
     if (purpose === PURPOSES.link) {
       this.#reader.bytesMax = LINK_FRAME_BYTES_MAX;
       this.#outgoing = new Outgoing(this.#options.clock);
