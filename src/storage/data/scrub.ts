@@ -14,7 +14,7 @@
  */
 import type { KahunaError } from '../../base/errors.ts';
 import { isDataDamage } from './damage.ts';
-import { isElement, keyAbove, keyPrefixLength, prefixRange, recordKeyLength } from './keys.ts';
+import { isElement, keyAbove, rangeOfKeyRecord, recordKeyLength } from './keys.ts';
 import { chunksOf } from './snapshot.ts';
 import type { DataSnapshot, RawRecord, RecordRange, RecordSource, ScrubbedRange, ScrubLimits } from './types.ts';
 import { checkRawRecord } from './versions.ts';
@@ -39,7 +39,7 @@ export async function scrubRange(view: DataSnapshot, range: RecordRange, limits:
 /** The part of a collection's range that lies after its last entry; null unless `key` is in a collection. */
 export async function emptyTailAfter(source: RecordSource, key: Uint8Array): Promise<RecordRange | null> {
   if (!isElement(key)) return null;
-  const { end } = prefixRange(key.subarray(0, keyPrefixLength(key)));
+  const { end } = rangeOfKeyRecord(key);
   const iterator = source.iterate({ start: key, end }, { keysOnly: true, isReverse: true });
   const [last] = await iterator.next(1, CHUNK_BYTES_MAX).finally(() => iterator.close());
   return { start: last === undefined ? key : keyAbove(last.key), end };

@@ -178,7 +178,7 @@ export class Sweep {
         this.#enter(stored, recordLength, true);
         continue;
       }
-      // Earlier builds have written these, and no reader wants them.
+      // An upgraded directory or a snapshot from an older node can have these, and no reader wants them.
       if (!isVersioned(stored)) {
         batch.delete(stored);
         deletedCount++;
