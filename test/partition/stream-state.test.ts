@@ -6,6 +6,8 @@ import { Stream } from '../../src/commands/streams/stream.ts';
 import { Evaluator } from '../../src/partition/leader/evaluator.ts';
 import { isCollection } from '../../src/values/codec.ts';
 import { PackedCollection } from '../../src/values/collections/packed.ts';
+import { ID_MIN, streamId } from '../../src/values/streams/stream-id.ts';
+import { decodeState, encodeState } from '../../src/values/streams/stream-state.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { oldStreamDump } from '../values/old-stream-dump.ts';
 import { TestLeader } from './leader.ts';
@@ -269,6 +271,14 @@ describe('the stored form of a stream', () => {
         [`\x04${ID}`, '\x80\0\0\x01f\x01v'],
       ],
     );
+  });
+
+  it('stores the lowest id after what release 0.4.0 reads of the state', () => {
+    const earlier = `${streamId(9, 0)}${ID_MIN}4 9//${streamId(6, 0)}\x01\x02\x04\x04\x20\x04`;
+    const state = decodeState(earlier);
+    assert.equal(state.lowestId, ID_MIN);
+    assert.equal(encodeState(state), earlier);
+    assert.equal(encodeState({ ...state, lowestId: streamId(5, 0) }), earlier + streamId(5, 0));
   });
 
   it('lets a stream of release 0.2.0 be claimed from and trimmed', async () => {

@@ -247,6 +247,14 @@ export class Elements {
     return this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, wanted);
   }
 
+  /** True if memory shows that a range of a large collection has no element. It loads nothing. */
+  isKnownEmpty(wanted: WantedRange): boolean {
+    const value = this.#value;
+    if (!(value instanceof LargeCollection) || !value.holds(wanted)) return false;
+    const { first, end } = value.indexRangeOf(wanted);
+    return first === end;
+  }
+
   /** Records that a range has no element except the named one, so that the store is not asked for that range. */
   noteOnly(name: string, range: NameRange): void {
     const value = this.#value;

@@ -70,6 +70,8 @@ export class Stream {
   lastNode: LastNode | null = null;
   /** See StreamState. */
   firstNodeCount = 0;
+  #lowestId: StreamId = ID_MIN;
+  #highestDroppedId: StreamId = ID_MIN;
   readonly #elements: Elements;
   /** All elements of a small stream, until it changes. */
   #all: ElementList | null = null;
@@ -85,6 +87,7 @@ export class Stream {
     this.idempotence = state.idempotence;
     this.lastNode = state.lastNode;
     this.firstNodeCount = state.firstNodeCount;
+    this.#lowestId = state.lowestId;
   }
 
   /** Entries that Redis keeps in a node at most; 0 = as many as fit. */
@@ -105,6 +108,8 @@ export class Stream {
     this.lastNode = withEntry(this.lastNode, id, texts, this.#elements.limits);
     this.#elements.add(ENTRY + id, packEntry(texts, this.lastNode.number));
     this.lastId = id;
+    // XSETID can lower the last id.
+    if (id < this.#lowestId) this.#lowestId = id;
     this.length++;
     if (this.lastNode.liveCount === this.length) this.firstNodeCount = this.length;
     this.entriesAdded = addInt64(this.entriesAdded, 1) ?? this.entriesAdded;
@@ -114,6 +119,7 @@ export class Stream {
   drop(id: StreamId): boolean {
     if (!this.dropElement(ENTRY + id)) return false;
     this.length--;
+    if (id > this.#highestDroppedId) this.#highestDroppedId = id;
     this.firstNodeCount = Math.max(0, this.firstNodeCount - 1);
     const { lastNode } = this;
     if (lastNode !== null && lastNode.liveCount > 0 && id >= lastNode.firstId)
@@ -125,9 +131,18 @@ export class Stream {
   save(): void {
     if (this.#elements.count === 0) this.#elements.put(SELF, '');
     const { lastId, maxDeletedId, length, entriesAdded, idempotence, lastNode, firstNodeCount } = this;
+    if (this.#hasDroppedOldest()) this.#lowestId = this.#highestDroppedId;
+    const lowestId = this.#lowestId;
     this.#elements.setState(
-      encodeState({ lastId, maxDeletedId, length, entriesAdded, idempotence, lastNode, firstNodeCount }),
+      encodeState({ lastId, maxDeletedId, length, entriesAdded, idempotence, lastNode, firstNodeCount, lowestId }),
     );
+  }
+
+  /** True if no entry is left before those that were dropped, as far as memory can tell. */
+  #hasDroppedOldest(): boolean {
+    const to = this.#highestDroppedId;
+    if (to <= this.#lowestId || this.#elements.isSmall) return false;
+    return this.length === 0 || this.#elements.isKnownEmpty(this.#namesOf({ from: ID_MIN, to, count: 1 }));
   }
 
   /** See Elements. */
@@ -136,18 +151,22 @@ export class Stream {
   }
 
   /** The first or last entries between two ids, in order. Valid until the stream changes. */
-  entries({ from, to, count, isReverse }: WantedRange): ElementList {
-    return this.range({ from: ENTRY + from, to: ENTRY + to, count, isReverse: isReverse === true });
+  entries(ids: WantedRange): ElementList {
+    return this.range(this.#namesOf(ids));
+  }
+
+  #namesOf({ from, to, count, isReverse = false }: WantedRange): WantedRange {
+    return { from: ENTRY + (from < this.#lowestId ? this.#lowestId : from), to: ENTRY + to, count, isReverse };
   }
 
   /** See `walk`. */
   walkEntries(): Iterable<readonly [name: string, packed: string]> {
-    return this.walk({ from: ENTRY + ID_MIN, to: ENTRY + ID_MAX });
+    return this.walk({ from: ENTRY + this.#lowestId, to: ENTRY + ID_MAX });
   }
 
   /** The number of entries that `entries` would return. */
-  countEntries({ from, to, count }: WantedRange): number {
-    return this.countIn({ from: ENTRY + from, to: ENTRY + to, count });
+  countEntries(ids: WantedRange): number {
+    return this.countIn(this.#namesOf(ids));
   }
 
   /** Undefined if there is no entry. */

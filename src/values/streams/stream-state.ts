@@ -8,13 +8,15 @@
  *   slash | the numbers of `IdempotenceState` with spaces between them, or nothing
  *   slash | the first id of `LastNode`, its numbers and `firstNodeCount` as varints, or nothing
  *
+ * `lowestId` may follow those numbers. Release 0.4.0 ignores it, and drops it with the next change of an entry.
+ *
  * A hot path: XADD (benchmark: compat/bench).
  */
 import { varintSize } from '../../base/varint.ts';
 import { varint, varintAt } from '../collections/packed.ts';
 import { type Int64, parseInt64Text } from '../integer.ts';
 import type { LastNode } from './last-node.ts';
-import { ID_BYTES, type StreamId } from './stream-id.ts';
+import { ID_BYTES, ID_MIN, type StreamId } from './stream-id.ts';
 
 /** See commands/streams/producers.ts. */
 export interface IdempotenceState {
@@ -39,6 +41,8 @@ interface StreamState {
   readonly lastNode: LastNode | null;
   /** The first node has at least this many entries. */
   readonly firstNodeCount: number;
+  /** No entry has a lower id. Reads start here, because the store would pass over all retained deletions before it. */
+  readonly lowestId: StreamId;
 }
 
 /** The state that was read or written last. The next command often uses the same stream. */
@@ -51,7 +55,7 @@ export function encodeState(state: StreamState): string {
   if (lastNode !== null) {
     const { firstId, number, fieldsHash, addedCount, liveCount, bytes } = lastNode;
     text += firstId + varint(number) + varint(fieldsHash) + varint(addedCount) + varint(liveCount) + varint(bytes);
-    text += varint(state.firstNodeCount);
+    text += varint(state.firstNodeCount) + (state.lowestId === ID_MIN ? '' : state.lowestId);
   }
   known = { text, state };
   return text;
@@ -91,6 +95,7 @@ export function decodeState(text: string): StreamState {
         }
       : null,
     firstNodeCount: hasNode ? next() : 0,
+    lowestId: hasNode && at < text.length ? text.slice(at) : ID_MIN,
   };
   known = { text, state };
   return state;
