@@ -13,10 +13,10 @@ import type { WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
-import { RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
+import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
-import { NO_ORDER } from '../../values/collections/stored-order.ts';
+import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
@@ -40,6 +40,8 @@ import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 const READ_AHEAD_MIN = 64;
 /** After this many rounds, a job gets all pages of the strings that it needs. */
 const RANGE_ROUNDS_MAX = 4;
+
+type AnyRange = WantedRange | { readonly members: WantedRange };
 
 interface DiskReadsParts {
   readonly evaluator: Evaluator;
@@ -217,8 +219,7 @@ export class DiskReads implements JobHolder {
         // A collection remembers only RANGES_MAX loaded ranges. A job that needs more would lose one in each round.
         else if (('from' in wanted || 'members' in wanted) && round >= RANGES_MAX)
           await this.#loadAll(source, collection);
-        else if ('from' in wanted) await this.#loadRange(source, collection, wanted, job);
-        else if ('members' in wanted) await readMembers(source, collection, wanted.members);
+        else if ('from' in wanted || 'members' in wanted) await this.#loadRange(source, collection, wanted, job);
         else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, round);
         else collection.completeRange(await readElements(source, collection, wanted));
       }
@@ -273,20 +274,37 @@ export class DiskReads implements JobHolder {
   }
 
   /**
+   * Loads a range of names, or of the stored order. A long run of retained deletions may follow its start. So it waits
+   * for a read that has the same start, and then reads only what is still missing.
+   */
+  async #loadRange(
+    source: ElementSource,
+    collection: LargeCollection,
+    asked: AnyRange,
+    job: Job | null,
+  ): Promise<void> {
+    const isOrder = 'members' in asked;
+    const read = isOrder ? readMembers : readRange;
+    let wanted = isOrder ? asked.members : asked;
+    if (job !== null && loadedPartOf(collection, asked)?.holds({ ...wanted, count: 0 }) === true)
+      wanted = { ...wanted, count: wanted.count + this.#nextReadAhead(job, collection) };
+    const subject = `${collection.id} ${isOrder} ${wanted.isReverse === true ? `<${wanted.to}` : `>${wanted.from}`}`;
+    const earlier = this.#shared.get(subject);
+    if (earlier === undefined) return this.#once(subject, () => read(source, collection, wanted));
+    await earlier;
+    const loaded = source.isOver() ? null : loadedPartOf(collection, asked);
+    if (loaded?.holds(wanted) === false) await read(source, collection, loaded.missing(wanted));
+  }
+
+  /**
    * A job that walks through a collection is evaluated again after each read. So it reads twice as far ahead each time
    * that it continues a range in memory, and all its evaluations together take linear time.
    */
-  #loadRange(source: ElementSource, collection: LargeCollection, wanted: WantedRange, job: Job | null): Promise<void> {
-    let { count } = wanted;
-    const isContinued = collection.holds({ ...wanted, count: 0 });
-    if (isContinued && job !== null) {
-      const counts = this.#readAhead.get(job) ?? new Map<LargeCollection, number>();
-      const ahead = counts.get(collection) ?? 0;
-      this.#readAhead.set(job, counts.set(collection, Math.max(READ_AHEAD_MIN, 2 * ahead)));
-      count += ahead;
-    }
-    const range = { ...wanted, count };
-    return this.#once(collection.id + JSON.stringify(range), () => readRange(source, collection, range));
+  #nextReadAhead(job: Job, collection: LargeCollection): number {
+    const counts = this.#readAhead.get(job) ?? new Map<LargeCollection, number>();
+    const ahead = counts.get(collection) ?? 0;
+    this.#readAhead.set(job, counts.set(collection, Math.max(READ_AHEAD_MIN, 2 * ahead)));
+    return ahead;
   }
 
   /** Several requests that need the same work share it. */
@@ -312,4 +330,10 @@ export class DiskReads implements JobHolder {
     this.#readAhead.delete(job);
     this.#parts.results.finish(job);
   }
+}
+
+/** What knows the loaded ranges of that kind; null if they no longer matter. */
+function loadedPartOf(collection: LargeCollection, range: AnyRange): Pick<PartialTable, 'holds' | 'missing'> | null {
+  if ('from' in range) return collection;
+  return mayOrderPart(collection) ? partialOrderOf(collection) : null;
 }

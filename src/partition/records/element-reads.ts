@@ -1,11 +1,13 @@
 /**
  * Loads elements of a large collection from LevelDB into its object in memory.
  *
- * Each function reads the elements as they are in the tick of the call; those in memory stay as they are. It ends early
- * once `isOver` says that no request needs them any more.
+ * Each function reads the elements as they are in the tick of the call, or later if it has to seek past old versions.
+ * That makes no difference, because memory has every later change, and elements in memory stay as they are. A function
+ * ends early once `isOver` says that no request needs the elements any more.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Slot } from '../../base/ids.ts';
+import { bareId } from '../../base/subrecord-ids.ts';
 import type { ElementPage } from '../../commands/framework/view.ts';
 import { afterRecord, elementNameOf, elementRange, encodeElementKey } from '../../storage/data/keys.ts';
 import { MvccIterator, type Query, type Version } from '../../storage/data/mvcc-iterator.ts';
@@ -87,8 +89,8 @@ export function readMembers(source: ElementSource, zset: LargeCollection, wanted
       const payload = elementPayload(stored);
       zset.admit(memberAt(zset.type, elementNameOf(key), payload), payload);
     }
-    // All members are being loaded, or have been.
-    if (!mayOrderPart(zset)) return true;
+    // All members are being loaded or have been, or this order was given up, and its records are being deleted.
+    if (!mayOrderPart(zset) || bareId(zset.storedOrder?.id ?? '') !== bareId(id)) return true;
     const order = partialOrderOf(zset);
     order.complete(rangeRead(wanted, elements));
     return order.holds(wanted);
@@ -99,7 +101,7 @@ function withoutCounts<T extends NameRange>(range: T): T {
   return range.from < ORDER_KEYS_START ? { ...range, from: ORDER_KEYS_START } : range;
 }
 
-/** Reports the order keys in a range of a stored order, and finally an empty list. */
+/** Reports the order keys in a range of a stored order, as they are in this tick, and finally an empty list. */
 export function readOrderKeys(
   source: ElementSource,
   id: string,
@@ -107,7 +109,7 @@ export function readOrderKeys(
   take: (names: ReadOrderKeys) => void,
 ): Promise<void> {
   const range = elementsBetween(source.slot, id, withoutCounts(orderKeys));
-  return read(source, { range, keysOnly: true }, (elements) => {
+  return read(source, { range, keysOnly: true, isOneView: true }, (elements) => {
     take({ length: elements.length, at: (index) => elementNameOf((elements[index] as Version).key) });
     return false;
   });
@@ -119,7 +121,7 @@ async function read(
   query: Query,
   take: (elements: readonly Version[]) => boolean,
 ): Promise<void> {
-  for await (const page of new MvccIterator(data, { ...query, isOneView: true })) if (isOver() || take(page)) return;
+  for await (const page of new MvccIterator(data, query)) if (isOver() || take(page)) return;
   if (!isOver()) take([]);
 }
 
@@ -127,6 +129,7 @@ function queryOf(slot: Slot, id: string, wanted: WantedRange): Query {
   return {
     range: elementsBetween(slot, id, wanted),
     isReverse: wanted.isReverse === true,
+    isOneView: wanted.isReverse === true,
     expectedCount: wanted.count,
   };
 }

@@ -105,8 +105,10 @@ export class StoredElements {
     } else if (wanted === 'counts') {
       if (!isReady) this.#openCounts(resident, collection);
       isReady = true;
-    } else if (wanted !== undefined && 'members' in wanted) isReady ||= this.#holdsMembers(resident, wanted.members);
-    else if (wanted !== undefined && 'drawCount' in wanted) {
+    } else if (wanted !== undefined && 'members' in wanted) {
+      if (!isReady) this.#mustHoldMembers(resident, wanted.members);
+      isReady = true;
+    } else if (wanted !== undefined && 'drawCount' in wanted) {
       isReady ||= hasSample(collection, wanted);
     } else if (wanted !== undefined && 'from' in wanted) {
       // What is missing is determined now: once the evaluation is undone, the elements that it has removed are back.
@@ -120,14 +122,14 @@ export class StoredElements {
     return collection;
   }
 
-  /** Throws Suspend if a block is wanted that must be split first. */
-  #holdsMembers(resident: ResidentKey, wanted: WantedRange): boolean {
+  /** Throws Suspend if members are missing, or if a block is wanted that must be split first. */
+  #mustHoldMembers(resident: ResidentKey, wanted: WantedRange): void {
     const order = partialOrderOf(largeOf(resident));
-    if (order.holds(wanted)) return true;
+    if (order.holds(wanted)) return;
     // The members that this evaluation has added are in memory, so the block is still too large once it is undone.
     if (wanted.isAll === true && wanted.count - order.countIn(wanted) > 2 * BLOCK_MEMBERS_MAX)
       throw this.#untilLoaded(resident, 'counts');
-    return false;
+    throw this.#untilLoaded(resident, { members: order.missing(wanted) });
   }
 
   /** The elements are loaded after the evaluation is undone, when a collection that it has moved is at its old key. */

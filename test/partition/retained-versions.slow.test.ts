@@ -1,0 +1,166 @@
+/** What a leader with a cold cache reads of a large collection whose old versions are retained. */
+import { strict as assert } from 'node:assert';
+import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { drainPromises } from '../doubles/stepping.ts';
+import { costOf } from './costs/meter.ts';
+import { TestLeader } from './leader.ts';
+
+const CHANGE_COUNT = 3_000;
+
+async function createLeader(): Promise<TestLeader> {
+  const leader = await TestLeader.create();
+  leader.data.setHistory({ retentionMs: 3_600_000, heldFloor: 0 });
+  return leader;
+}
+
+function ask(leader: TestLeader, request: string): Promise<string> {
+  return leader.ask(...request.split(' '));
+}
+
+/** Submits the requests at once, each with a timestamp of its own. Returns their replies. */
+async function askEach(leader: TestLeader, count: number, request: (i: number) => string): Promise<readonly string[]> {
+  leader.answers.length = 0;
+  for (let i = 1; i <= count; i++) leader.submit('each', request(i).split(' '));
+  for (let round = 0; round < 100 && leader.answers.length < count; round++) await leader.settle();
+  assert.equal(leader.answers.length, count);
+  return leader.answers.splice(0).map((answer) => answer.replace('each: ', ''));
+}
+
+/** The number of records that a request reads. */
+async function readsOf(leader: TestLeader, request: string, expected: RegExp): Promise<number> {
+  const { read } = await costOf(leader, async () => assert.match(await ask(leader, request), expected));
+  return read;
+}
+
+describe('a stream with retained deletions', () => {
+  const LEFT = 200;
+  const removals = {
+    'XADD with MAXLEN': (leader) => askEach(leader, CHANGE_COUNT, (i) => `XADD s MAXLEN ${LEFT} ${i} f v`),
+    'XTRIM with MINID': async (leader) => {
+      await askEach(leader, CHANGE_COUNT, (i) => `XADD s ${i} f v`);
+      leader.begin();
+      await ask(leader, `XTRIM s MINID ${CHANGE_COUNT - LEFT + 1}`);
+    },
+    XDEL: async (leader) => {
+      await askEach(leader, CHANGE_COUNT, (i) => `XADD s ${i} f v`);
+      await askEach(leader, CHANGE_COUNT - LEFT, (i) => `XDEL s ${i % 2 === 0 ? i - 1 : i + 1}`);
+    },
+  } satisfies Record<string, (leader: TestLeader) => Promise<unknown>>;
+
+  for (const [name, remove] of Object.entries(removals)) {
+    it(`is not read from before its first entry after ${name}`, async () => {
+      const leader = await createLeader();
+      await remove(leader);
+      const first = new RegExp(` ${CHANGE_COUNT - LEFT + 1}-0 `);
+      for (const [request, reply] of [
+        ['XRANGE s - + COUNT 1', first],
+        ['XREAD COUNT 1 STREAMS s 0', first],
+        ['XINFO STREAM s', first],
+        [`XADD s MAXLEN ${LEFT} 9000 f v`, /9000-0/],
+        [`XTRIM s MAXLEN ${LEFT - 1} DELREF`, /^:1$/],
+      ] as const) {
+        leader.begin();
+        const read = await readsOf(leader, request, reply);
+        assert.ok(read < CHANGE_COUNT / 4, `${request} read ${read} records`);
+      }
+    });
+  }
+
+  it('keeps an older entry that was not in memory when later ones were deleted', async () => {
+    const leader = await createLeader();
+    await askEach(leader, 300, (i) => `XADD s ${i} f v`);
+    await ask(leader, 'XDEL s 2');
+    leader.begin();
+    await ask(leader, 'XDEL s 3');
+    assert.match(await ask(leader, 'XRANGE s - + COUNT 2'), / 1-0 .* 4-0 /);
+  });
+
+  it('shows an entry that is added below the trimmed ones, after XSETID', async () => {
+    const leader = await createLeader();
+    await askEach(leader, 300, (i) => `XADD s ${i} f v`);
+    await ask(leader, 'XTRIM s MAXLEN 0');
+    assert.equal(await ask(leader, 'XSETID s 5'), '+OK');
+    await ask(leader, 'XADD s 6 f v');
+    assert.match(await ask(leader, 'XRANGE s - +'), /^\*1 .* 6-0 /);
+  });
+});
+
+describe('an element with many retained versions', () => {
+  async function coldHash(): Promise<TestLeader> {
+    const leader = await createLeader();
+    await askEach(leader, 200, (i) => `HSET h f${i} v`);
+    await askEach(leader, 2 * CHANGE_COUNT, () => 'HINCRBY h hot 1');
+    leader.begin();
+    return leader;
+  }
+
+  it('lets the load of its collection see later writes without harm', async () => {
+    const leader = await coldHash();
+    const iterate = leader.data.iterate.bind(leader.data);
+    let seek = (): void => undefined;
+    const sought = new Promise<void>((resolve) => {
+      seek = resolve;
+    });
+    let seekCount = 0;
+    leader.data.iterate = (range, options) => {
+      if (seekCount++ !== 1) return iterate(range, options);
+      const opening = sought.then(() => iterate(range, options));
+      return { next: async (...limits) => (await opening).next(...limits), close: async () => (await opening).close() };
+    };
+    leader.submit('all', ['HKEYS', 'h']);
+    await leader.settle();
+    assert.equal(seekCount, 2);
+    await askEach(leader, 200, (i) => `HSET h g${i} v`);
+    await askEach(leader, 200, (i) => `HDEL h f${i}`);
+    // The store still has the fields that this deletes when the load continues.
+    leader.submit('late', ['HDEL', 'h', ...Array.from({ length: 199 }, (_, i) => `g${i + 2}`)]);
+    seek();
+    await drainPromises();
+    await leader.settle();
+    assert.match(
+      leader.answers.find((answer) => answer.startsWith('all')) ?? '',
+      /^all: \*2 (.2 g1 .3 hot|.3 hot .2 g1)$/,
+    );
+  });
+
+  it('costs a bounded number of reads when its collection is loaded', async () => {
+    const leader = await coldHash();
+    const read = await readsOf(leader, 'HGETALL h', new RegExp(`^\\*402 .* ${2 * CHANGE_COUNT}\\b`));
+    assert.ok(read < CHANGE_COUNT, `${read} records were read`);
+  });
+});
+
+describe('the retained deletions at the front of a sorted set', () => {
+  async function coldQueue(): Promise<TestLeader> {
+    const leader = await createLeader();
+    leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
+    await askEach(leader, CHANGE_COUNT + 500, (i) => `ZADD z ${i} m${i}`);
+    await ask(leader, 'ZRANGE z 0 0');
+    await askEach(leader, CHANGE_COUNT, () => 'ZPOPMIN z');
+    leader.begin();
+    return leader;
+  }
+
+  /** A deleted record has its last value and its tombstone. */
+  const ONCE_MAX = 3 * CHANGE_COUNT;
+
+  it('are read once for all clients that wait', async () => {
+    const leader = await coldQueue();
+    const { read } = await costOf(leader, async () => {
+      const replies = await askEach(leader, 10, (i) => `ZRANGE z -inf ${CHANGE_COUNT + i} BYSCORE LIMIT 0 50`);
+      assert.deepEqual(
+        replies.map((reply) => Number.parseInt(reply.slice(1), 10)).sort((a, b) => a - b),
+        [1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+      );
+    });
+    assert.ok(read > CHANGE_COUNT && read < ONCE_MAX, `${read} records were read`);
+  });
+
+  it('are read once for a client that polls with a rising score', async () => {
+    const leader = await coldQueue();
+    let read = 0;
+    for (let i = 1; i <= 10; i++)
+      read += await readsOf(leader, `ZRANGE z -inf ${CHANGE_COUNT + i / 20} BYSCORE LIMIT 0 50`, /^\*0$/);
+    assert.ok(read > CHANGE_COUNT && read < ONCE_MAX, `${read} records were read`);
+  });
+});
