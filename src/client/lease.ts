@@ -85,8 +85,8 @@ export class Lease {
       this.#failure = error;
       return;
     }
-    // The lease may have been lost or released meanwhile.
-    if (this.#isOver()) return;
+    // Meanwhile the lease may have been lost or released, or a later renewal confirmed.
+    if (this.#isOver() || ageMs() > this.#ageMs()) return;
     this.#ageMs = ageMs;
     this.#failure = undefined;
     this.#setExpiry();

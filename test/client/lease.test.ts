@@ -54,6 +54,18 @@ describe('client: a lease of 1000 ms', () => {
     assert.equal(signal.aborted, false);
   });
 
+  it('is not shortened by a reply that a later renewal has overtaken', async () => {
+    const { signal } = begin();
+    await passTo(800);
+    renewals[3].resolve(true);
+    await passTo(1050);
+    renewals[0].resolve(true);
+    await passTo(1690);
+    assert.equal(signal.aborted, false);
+    await passTo(1700);
+    assert.equal(signal.reason?.code, 'LOST');
+  });
+
   it('names the failed renewal, and is not renewed after its loss', async () => {
     const { signal } = begin();
     await passTo(200);
