@@ -68,10 +68,13 @@ export async function repeatOnce<T>(
     // After a long pause of this process the record may have expired, and a repetition would count as new.
     if (ageMs() > ttlMs - ANSWER_TIMEOUT_MS) throw new KahunaError('UNCERTAIN', 'The id may have expired');
     isPending = true;
+    const answer = request(redis);
+    // ioredis replaces this whenever it reconnects, and then repeats the request without reporting an error.
+    const { condition } = redis;
     try {
-      return await request(redis);
+      return await answer;
     } catch (error) {
-      isInDoubt ||= isOutcomeUnknown(error);
+      isInDoubt ||= isOutcomeUnknown(error) || redis.condition !== condition;
       throw error;
     } finally {
       isPending = false;

@@ -220,6 +220,26 @@ describe('client', () => {
       });
     }
 
+    it('is uncertain if the node refuses a write that ioredis has repeated by itself', async () => {
+      const { kahuna, redis, relay } = await connect();
+      relay.loseReplyTo('INCRBY');
+      redis.once('ready', () => (relay.refusal = '-NOREPLICAS Not enough good replicas to write.\r\n'));
+      await assert.rejects(
+        kahuna.once((own) => own.incrby('repeated', 5)),
+        { code: 'UNCERTAIN' },
+      );
+      relay.refusal = null;
+      assert.equal(await redis.get('repeated'), '5');
+    });
+
+    it('does not take the first connection of ioredis for a repetition', async () => {
+      const redis = (await connect(await withoutOnce())).redis.duplicate({ lazyConnect: true });
+      await assert.rejects(
+        new Kahuna(redis).once((own) => own.incr('stray')).finally(() => redis.disconnect()),
+        { name: 'ReplyError', message: /^NOPERM/ },
+      );
+    });
+
     it('gives a later call with the same id the same reply, and refuses other arguments', async () => {
       const [{ kahuna }, other] = await many(2, () => connect());
       assert.equal(await kahuna.once((own) => own.incr('paid'), { id: 'order-1' }), 1);
