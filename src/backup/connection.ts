@@ -5,7 +5,8 @@ import { createNodePlatform } from '../node/platform/platform-node.ts';
 import { ConnectionLost, type Source } from './source.ts';
 
 const RECONNECT_MS = 500;
-const REPLY_MS_MAX = 30_000;
+/** A machine without power closes no connection, so one that owes a reply and is silent for this long is closed. */
+const SILENCE_MS_MAX = 30_000;
 
 /** Rejects at once if the server cannot be reached. A connection that breaks later is reopened. */
 export async function withSource<T>(server: RedisOptions, use: (source: Source) => Promise<T>): Promise<T> {
@@ -18,7 +19,7 @@ export async function withSource<T>(server: RedisOptions, use: (source: Source) 
     enableReadyCheck: false,
     enableOfflineQueue: false,
     maxRetriesPerRequest: 0,
-    commandTimeout: REPLY_MS_MAX,
+    socketTimeout: SILENCE_MS_MAX,
     retryStrategy: () => RECONNECT_MS,
   });
   const failures: { last?: string } = {};
