@@ -34,7 +34,7 @@ import { readerOf, readSharedText } from './readers.ts';
 import { Replay, type Unusable } from './replay.ts';
 import { Listing, type RangeReport, type Report } from './report.ts';
 import { openSurvivor, readIdentity, reading, readLogs, type Source, type Survivor } from './survivor.ts';
-import { ephemeralTokenFloor, generationEntries } from './tokens.ts';
+import { ephemeralTokenFloor } from './tokens.ts';
 import { type Participant, settle } from './transactions.ts';
 
 export interface SalvageOptions extends Pick<Platform, 'clock' | 'timers'> {
@@ -142,7 +142,6 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
         onDamage: (slot, key) => damaged.add({ directory: survivor.name, slot, key }),
       }).entries();
     }
-    yield* generationEntries(tokens.ephemeral);
   }
   let keys = 0;
   const exhausted = new Listing<string>();
@@ -153,7 +152,7 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
       yield entry;
     }
   }
-  await options.load(counted(advanced(stored(), advance, tokens.durable)));
+  await options.load(counted(advanced(stored(), advance, tokens.durable, tokens.ephemeral)));
 
   return {
     keys,

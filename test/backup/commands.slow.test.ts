@@ -265,6 +265,8 @@ describe('kahuna-cli backup and restore', () => {
       (await say(redis, 'KAHUNA.LOCK ACQUIRE later you PX 1000')) > jumped,
       'the backup does not know this name',
     );
+    const ephemeral = 'KAHUNA.LOCK ACQUIRE brief me PX 1000 EPHEMERAL';
+    assert.ok((await say(redis, ephemeral)) > (await say(source, ephemeral)), 'no backup has ephemeral tokens');
     const floor = await say(redis, 'KAHUNA.LOCK TOKEN unknown');
     await say(redis, 'SET unknown me NX PX 900000');
     assert.ok((await say(redis, 'KAHUNA.LOCK TOKEN unknown OWNER me')) > floor);
