@@ -8,7 +8,7 @@ import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { fail, genericError, NO_SCRIPT } from '../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../resp/reply.ts';
 import type { Reply } from '../resp/reply.ts';
-import { callOf, hasSender } from './access/session-access.ts';
+import { callOf, hasSender, refusalInExec } from './access/session-access.ts';
 import { ANY_SCRIPT, type CommandEntry, ENTRY, type OwnCommand } from './command-entry.ts';
 import type { ServerContext } from './context.ts';
 import type { CommandRecorder } from './observe/command-recorder.ts';
@@ -61,17 +61,18 @@ export class CommandExecutor {
     this.#await(session, entry, argv, this.#runInTransaction(session, entry, argv));
   }
 
-  /** Runs a session command inside EXEC, at its position. */
+  /** Runs a session command inside EXEC, at its position. The user's rights may have changed since EXEC began. */
   async runInExec(session: Session, entry: CommandEntry, argv: readonly Buffer[]): Promise<Reply> {
+    const refusal = refusalInExec(session, { user: session.user, entry, argv });
     let reply: SessionReply;
     try {
-      reply = await this.#runOwn(session, entry, argv);
+      reply = refusal ?? (await this.#runOwn(session, entry, argv));
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error;
       reply = error.reply;
     }
     const answer = typeof reply === 'symbol' ? null : reply;
-    if (answer instanceof ErrorReply) this.#context.audit?.failed(session, entry, answer);
+    if (answer instanceof ErrorReply && refusal === null) this.#context.audit?.failed(session, entry, answer);
     this.#recorder.recordInExec(entry, answer);
     return answer;
   }

@@ -163,6 +163,34 @@ describe('the rights of a user', () => {
     );
   });
 
+  for (const [subscribe, publish] of [
+    ['SUBSCRIBE ch', 'PUBLISH ch 1'],
+    ['PSUBSCRIBE c*', 'PUBLISH ch 1'],
+    ['SSUBSCRIBE ch', 'SPUBLISH ch 1'],
+  ]) {
+    it(`refuse ${subscribe} in an EXEC if the channel is lost during the commit`, async () => {
+      const world = await createWorld();
+      const admin = await world.connect();
+      const client = await userWith(world, admin, '~*', '&*', '+@all');
+      world.cluster.isHolding = true;
+      await client.send('MULTI', 'SET k v', subscribe, 'EXEC');
+      assert.equal(await admin.send('ACL SETUSER u resetchannels'), '+OK\r\n');
+      world.cluster.release();
+      await world.time.settle();
+      assert.equal(await admin.send(publish), ':0\r\n');
+      assert.match(client.take(), /^\*2\r\n\+OK\r\n-NOPERM .* one of the channels used as arguments\r\n$/);
+    });
+  }
+
+  it('that an EXEC takes away from itself are missing for its later session commands', async () => {
+    const world = await createWorld();
+    const admin = await world.connect();
+    const client = await userWith(world, admin, '&*', '+@all');
+    const replies = await client.send('MULTI', 'ACL SETUSER u resetchannels', 'SUBSCRIBE ch', 'EXEC');
+    assert.equal(await admin.send('PUBLISH ch 1'), ':0\r\n');
+    assert.match(replies, /\*2\r\n\+OK\r\n-NOPERM /);
+  });
+
   for (const wait of ['BLPOP q 0', 'WAIT 3 0']) {
     for (const change of ['ACL SETUSER u resetchannels', 'ACL DELUSER u']) {
       it(`close a subscriber that is blocked in ${wait} at ${change}`, async () => {

@@ -57,13 +57,18 @@ function note(session: Session, request: UserRequest, denial: Denial, context: '
 export function checkedQueue(session: Session, queued: readonly QueuedCommand[]): readonly QueuedCommand[] {
   let { user } = session;
   return queued.map(({ entry, argv }) => {
-    const denial = user.rights?.denial(entry, argv) ?? null;
-    if (denial !== null) note(session, { user, entry, argv }, denial, 'multi');
-    const refusal = denial === null ? patternRefusal(user, entry, argv) : rulesChanged(denial.reason);
+    const refusal = refusalInExec(session, { user, entry, argv });
     const checked = { entry, argv: limitedToRights(session, { user, entry, argv }) ?? argv, user, refusal };
     if (refusal === null) user = userAfter(session, entry, argv) ?? user;
     return checked;
   });
+}
+
+/** The error for a queued command that its user may not run any more; null if it may. */
+export function refusalInExec(session: Session, { user, entry, argv }: UserRequest): ErrorReply | null {
+  const denial = user.rights?.denial(entry, argv) ?? null;
+  if (denial !== null) note(session, { user, entry, argv }, denial, 'multi');
+  return denial === null ? patternRefusal(user, entry, argv) : rulesChanged(denial.reason);
 }
 
 /** True if the command may change the user of its connection. */
