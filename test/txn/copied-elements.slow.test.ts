@@ -5,7 +5,10 @@
 import { strict as assert } from 'node:assert';
 import { STAGE_STATES } from '../../src/partition/evaluate/steps/staged-values.ts';
 import { PAGE_ELEMENT_BYTES_MAX } from '../../src/partition/limits.ts';
-import { Partitions } from './partitions.ts';
+import { ELEMENTS_PER_STEP } from '../../src/base/in-steps.ts';
+import { ScoreIndex } from '../../src/values/collections/score-index.ts';
+import { method } from '../simulation/planted/patch.ts';
+import { Partitions, shown } from './partitions.ts';
 
 /** In a page, and in a set: two pages and a bit. */
 const PAGE = 8;
@@ -113,6 +116,32 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(await world.run(['SDIFFSTORE', '1left', '2set', '3set']), ':6');
     assert.deepEqual(held, [0, 1]);
     assert.equal(await world.ask('SISMEMBER', '1left', 'new'), ':1');
+  });
+
+  it('keeps its locks while it sorts a copy, although that takes longer than their lease', async () => {
+    const world = await Partitions.create();
+    const count = 30 * ELEMENTS_PER_STEP;
+    const scored = Array.from({ length: count }, (_, i) => [String(i), String(i).padEnd(100)]);
+    await world.ask('ZADD', '2ranks', ...scored.flat());
+    // Each step of the sorting takes a second. The pages arrive without a pause.
+    let isSorting = false;
+    const restore = method(ScoreIndex.prototype, 'build', (build) => {
+      return function* (this: ScoreIndex) {
+        isSorting = true;
+        yield* build.call(this);
+        isSorting = false;
+      };
+    });
+    Object.assign(world.clock, { isPauseDue: () => isSorting });
+    let reply: string | undefined;
+    void world.start(['ZRANGESTORE', '1top', '2ranks', '0', '9']).then((answer) => (reply = shown(answer)));
+    for (let second = 0; second < 200 && reply === undefined; second++) {
+      await world.settle();
+      if (isSorting) void world.submit(2, ['ZADD', '2ranks', '-1', `new ${second}`]);
+      await world.pass(isSorting ? 1_000 : 5);
+    }
+    restore();
+    assert.equal(reply, ':10');
   });
 
   it('stores a large result in pages before the commit, which only names it', async () => {

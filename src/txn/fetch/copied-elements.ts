@@ -49,12 +49,12 @@ export async function beginCopy(
       const following = page.next === 0 ? null : ask(page.next);
       // It is awaited below.
       void whenSettled(following);
-      if (page.elements !== null) await inSlices(host, addElements(collection, page.elements));
+      if (page.elements !== null) await inSlices(host, addElements(collection, page.elements), goesOn);
       if (following === null) break;
       goesOn();
       page = await following;
     }
-    if (isIndexed) await inSlices(host, scoreIndexOf(collection).build());
+    if (isIndexed) await inSlices(host, scoreIndexOf(collection).build(), goesOn);
     view.source.addElements(name, collection);
   };
 }
@@ -67,11 +67,12 @@ function* addElements(collection: LargeCollection, elements: PackedCollection): 
   }
 }
 
-async function inSlices(host: TransactionHost, steps: InSteps<void>): Promise<void> {
+async function inSlices(host: TransactionHost, steps: InSteps<void>, goesOn: () => void): Promise<void> {
   const { clock } = host;
   let sinceMs = clock.monotonicMs();
   while (steps.next().done !== true) {
     if (!isPauseDue(clock, sinceMs)) continue;
+    goesOn();
     await sleep(host, 0);
     sinceMs = clock.monotonicMs();
   }
