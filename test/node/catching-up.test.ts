@@ -148,6 +148,14 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await endsWithAllKeys();
   });
 
+  it('gets that of a new leader without waiting for the rest of the old one, which it would refuse', async () => {
+    const { lags } = scene.nodes.get('n2').components;
+    await writeUntil(0.1 * RATE, () => lags.phaseOf(PARTITION, 3) === 'receiving a snapshot');
+    await scene.ask(`KAHUNA.CLUSTER TRANSFER ${PARTITION} n2`, await scene.cluster.client('n2'));
+    await scene.cluster.time.until(hasCaughtUp, (1.5 * 1_000 * SNAPSHOT_BYTES) / RATE);
+    await endsWithAllKeys();
+  });
+
   it('gets another snapshot if a file of the entries is damaged', async () => {
     const { disk } = scene.cluster.machine('n1');
     await writeUntil(0.9 * RATE, () => disk.names(FILES).length > 30);

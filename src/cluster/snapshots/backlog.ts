@@ -126,10 +126,15 @@ export class Backlog {
     this.#keepLater();
   }
 
+  /** False once the term of the snapshot has ended, or its receiver has left the group. */
+  get isSnapshotCurrent(): boolean {
+    return this.#host.replica.core.term === this.#term && followerOf(this.#host.replica, this.#to) !== undefined;
+  }
+
   #isWanted(): boolean {
     const { core, isMuted } = this.#host.replica;
     if (this.#isOver || isMuted) return false;
-    if (this.#followsSnapshot) return core.term === this.#term && core.followers().some(({ id }) => id === this.#to);
+    if (this.#followsSnapshot) return this.isSnapshotCurrent;
     return !this.#host.isRemoved() && [...core.confState.voters, ...core.confState.learners].includes(this.#to);
   }
 

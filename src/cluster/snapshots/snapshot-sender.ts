@@ -306,8 +306,9 @@ export class SnapshotSender {
       try {
         await stream.send(SNAPSHOT_HEADER, header);
         const end = await this.#sendRecords(stream, iterator, { replica, to: message.to, backlog });
+        if (end === null) return false;
         this.#transfers.delete(nameOf(replica.group, message.to));
-        if (!stream.isAnswered) await stream.send(SNAPSHOT_END, end);
+        await stream.send(SNAPSHOT_END, end);
         // The installation may take minutes. The iterator would keep all tables that are replaced meanwhile, and
         // LevelDB would then remove them at once, while it holds its mutex.
         await iterator.close();
@@ -323,12 +324,15 @@ export class SnapshotSender {
     }
   }
 
-  /** Ends early if the receiver refuses the snapshot: it may be busy with another one, and is asked again soon. */
+  /**
+   * Ends early, with null, if the receiver refuses the snapshot: it may be busy with another one, and is asked again
+   * soon. The same happens if it would refuse it at the end, because it takes that of no other leader meanwhile.
+   */
   async #sendRecords(
     stream: SnapshotStream,
     iterator: RecordIterator,
     { replica, to, backlog }: { readonly replica: Replica; readonly to: NodeId; readonly backlog: Backlog | null },
-  ): Promise<SnapshotEnd> {
+  ): Promise<SnapshotEnd | null> {
     const read = (): Promise<readonly RawRecord[]> => iterator.next(RECORDS_PER_MESSAGE, BYTES_PER_MESSAGE);
     let hadSpace = false;
     for (let recordCount = 0, chunkCount = 0; ; chunkCount++) {
@@ -336,8 +340,9 @@ export class SnapshotSender {
       const isUrgent = isNeededForMajority(replica, to, this.#options.peers);
       if (isUrgent) this.#options.pace.noteBusy();
       const records = await (isUrgent ? read() : this.#options.pace.run(read));
+      if (stream.isAnswered || backlog?.isSnapshotCurrent === false) return null;
       const [first] = records;
-      if (first === undefined || stream.isAnswered) return { recordCount, chunkCount };
+      if (first === undefined) return { recordCount, chunkCount };
       // The iterator keeps the tables that compactions replace, which could use up the reserve. A node that is full
       // from the start accepts few writes, and must be able to move its replicas away.
       if (replica.disks?.space.level !== 'critical') hadSpace = true;
