@@ -156,6 +156,16 @@ describe('a node that gets a snapshot while clients write more than the log keep
     await endsWithAllKeys();
   });
 
+  it('catches up although the coordinator of transactions changes more often than a snapshot takes', async () => {
+    const coordinatorNow = () => 1 + (Math.floor(scene.cluster.time.monotonicMs() / 20_000) % 2);
+    await scene.untilLogged('sending a snapshot');
+    for (const { components } of scene.nodes.values()) components.colocation.leaderFor = coordinatorNow;
+    await writeUntil(0.1 * RATE, hasCaughtUp);
+    assert.equal(countOf('sending a snapshot'), 1);
+    await scene.untilLogged('hands leadership to the coordinator of its transactions');
+    await endsWithAllKeys();
+  });
+
   it('gets another snapshot if a file of the entries is damaged', async () => {
     const { disk } = scene.cluster.machine('n1');
     await writeUntil(0.9 * RATE, () => disk.names(FILES).length > 30);

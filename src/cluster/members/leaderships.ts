@@ -199,8 +199,8 @@ export class Leaderships {
 
   /** The groups of the metadata and of the ephemeral keys are not partitions, and follow only the zones. */
   #nextLeaderOf(replica: Replica, partition: TopologyPartition | undefined): readonly [node: NodeId, whom: string] {
-    const { node, topology } = this.#host;
-    const { group } = replica;
+    const { node, topology, disks } = this.#host;
+    const { group, core } = replica;
     const { merging } = topology.list;
     const [preferred, whom] = partition === undefined ? [node, ''] : this.#preferredFor(partition);
     // An operator or a merge waits for the chosen node. Other moves can wait until all its replicas have caught up.
@@ -209,6 +209,8 @@ export class Leaderships {
       this.#recentLags.some((lag) => lag.node === id && (lag.group === group || !isChosen));
     const canLead = (id: NodeId): boolean => id === node || (!isCatchingUp(id) && this.#canTakeOver(replica, id));
     if (isChosen) return [canLead(preferred) ? preferred : node, whom];
+    // The next leader would have to begin the snapshot again. One for a full disk may never end.
+    if (core.followers().some(({ id, state }) => state === 'snapshot' && disks.hasSpace(id))) return [node, whom];
     const wanted =
       group === METADATA_GROUP ? activeNodes(topology.list) : (partition?.replicas ?? ephemeralVoters(topology));
     const first = firstByRank([preferred, ...wanted], this.#rankOf);
