@@ -24,6 +24,7 @@ export interface Findings {
   /** Connected replicas that had no result, or did not answer. */
   readonly missed: Set<NodeId>;
   readonly found: Map<NodeId, ScrubFinding['found']>;
+  tail: ScrubRound['tail'];
 }
 
 /** The content of each replica as a string that is equal for equal content. */
@@ -78,7 +79,7 @@ export class ScrubJudge {
     } else if (round.suspicion !== null) {
       this.#host.log.warn('replicas held different data, and hold the same now', told(comparison, said));
     }
-    this.#rounds.advance(round, own);
+    this.#rounds.advance(round, own, comparison.tail);
   }
 
   /**
@@ -100,13 +101,13 @@ export class ScrubJudge {
     }
     const guilty = by.guilty.filter((node) => suspicion.nodes.includes(node));
     if (guilty.length > 0) {
-      this.#rounds.advance(round, own);
+      this.#rounds.advance(round, own, comparison.tail);
       this.#condemn(guilty, comparison);
     } else if (this.#rounds.mayTryAgain(round)) {
       round.suspicion = { nodes, end: suspicion.end };
     } else {
       this.#undecided(comparison, said);
-      this.#rounds.advance(round, own);
+      this.#rounds.advance(round, own, comparison.tail);
     }
   }
 

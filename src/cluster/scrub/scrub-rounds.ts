@@ -49,7 +49,7 @@ export interface Suspicion {
   readonly end: Uint8Array;
 }
 
-/** The round of a partition. Only this file changes it, besides `suspicion` and `tail`. */
+/** The round of a partition. Only this file changes it, besides `suspicion`. */
 export interface ScrubRound {
   readonly term: Term;
   readonly replica: Replica;
@@ -154,8 +154,8 @@ export class ScrubRounds {
     });
   }
 
-  /** The current range is finished. */
-  advance(round: ScrubRound, { count, end }: ScrubHash): void {
+  /** The current range is finished. `tail` is that of the collection in which it ends. */
+  advance(round: ScrubRound, { count, end }: ScrubHash, tail: RecordRange | null = null): void {
     const { replica } = round;
     round.suspicion = null;
     round.tries = 0;
@@ -170,6 +170,7 @@ export class ScrubRounds {
       if (!isPartOver && compareBytes(end, round.tail.end) < 0) round.cursor = round.tail.end;
       round.tail = null;
     }
+    round.tail ??= tail;
     round.hasWrapped ||= isPartOver;
     if (isPartOver && hasBeenAround) this.#end(round);
   }

@@ -73,7 +73,6 @@ interface Comparison extends Findings {
   awaitedCount: number;
   /** In bytes, which count towards the rate. */
   cost: number;
-  tail: OwnDetails['tail'];
 }
 
 export class Scrub {
@@ -214,11 +213,7 @@ export class Scrub {
     if (!isCurrent(comparison.round)) return;
     this.#lastCost = COMPARISON_COST_BYTES + comparison.cost;
     this.#lastStartedMs = comparison.startedMs;
-    const { round } = comparison;
-    const { cursor } = round;
     this.#judge.judge(comparison);
-    // A repetition of the range may end in another collection.
-    if (round.cursor !== cursor) round.tail ??= comparison.tail;
     this.#tickAfter(Math.max(PAUSE_MS, comparison.endStep()));
   }
 
