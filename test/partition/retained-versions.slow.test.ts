@@ -1,7 +1,14 @@
 /** What a leader with a cold cache reads of a large collection whose old versions are retained. */
 import { strict as assert } from 'node:assert';
+import { encode } from '../../src/base/schema.ts';
+import { slotOfKey } from '../../src/base/slots.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { KEYS_AT } from '../../src/partition/records/past/as-of-codec.ts';
+import { cursorAfterKey } from '../../src/partition/records/scanner.ts';
+import { TimedRead } from '../../src/partition/records/timed-read.ts';
+import { RangeIterator } from '../../src/storage/data/snapshot.ts';
 import { drainPromises } from '../doubles/stepping.ts';
+import { watched } from '../simulation/planted/patch.ts';
 import { costOf } from './costs/meter.ts';
 import { TestLeader } from './leader.ts';
 
@@ -127,6 +134,63 @@ describe('an element with many retained versions', () => {
     const leader = await coldHash();
     const read = await readsOf(leader, 'HGETALL h', new RegExp(`^\\*402 .* ${2 * CHANGE_COUNT}\\b`));
     assert.ok(read < CHANGE_COUNT, `${read} records were read`);
+  });
+});
+
+describe('a read that takes longer than the command timeout', () => {
+  /** A hash and a slot in which few elements and keys are left. */
+  async function coldLeader(): Promise<{ readonly leader: TestLeader; readonly at: number }> {
+    const leader = await createLeader();
+    await askEach(leader, CHANGE_COUNT, (i) => `HSET h f${i} v`);
+    await askEach(leader, CHANGE_COUNT - 200, (i) => `HDEL h f${i}`);
+    await askEach(leader, CHANGE_COUNT, (i) => `SET {t}${i} v`);
+    await askEach(leader, CHANGE_COUNT, (i) => `DEL {t}${i}`);
+    const at = leader.appliedState.lastTimestamp;
+    await ask(leader, 'HSET h later v');
+    leader.begin();
+    leader.noteProgress = () => {
+      leader.graceUntilMs = leader.nowMs + leader.commandTimeoutMs;
+    };
+    return { leader, at };
+  }
+
+  const cases = {
+    'loads a collection': [() => ['HGETALL', 'h'], /^\*402 /],
+    'reads a collection in the past': [
+      (at) => ['%PASTKEYS', encode(KEYS_AT, { at, keys: [{ namespace: 0, key: 'h' }] }).toString('latin1')],
+      new RegExp(`^\\$.*f${CHANGE_COUNT}`, 's'),
+    ],
+    'searches for the position of a cursor': [
+      () => ['SCAN', String(cursorAfterKey(slotOfKey('t'), 0, '{t}999'))],
+      /^\*2 /,
+    ],
+  } satisfies Record<string, readonly [(at: number) => readonly string[], RegExp]>;
+
+  for (const [name, [request, reply]] of Object.entries(cases)) {
+    it(`keeps the entry node waiting while it ${name}`, async () => {
+      const { leader, at } = await coldLeader();
+      const deadlineMs = leader.nowMs + leader.commandTimeoutMs;
+      let hasTimedOut = false;
+      const fulfilled = (): void => {
+        leader.nowMs += 1_000;
+        hasTimedOut ||= leader.nowMs >= Math.max(deadlineMs, leader.graceUntilMs);
+      };
+      const undo = watched(RangeIterator.prototype, 'next', { fulfilled });
+      assert.match(await leader.ask(...request(at)).finally(undo), reply);
+      assert.ok(leader.nowMs > deadlineMs);
+      assert.equal(hasTimedOut, false);
+    });
+  }
+
+  it('reports nothing while it is fast, or once leadership is lost', async () => {
+    const { leader } = await coldLeader();
+    const read = new TimedRead(leader).snapshot(leader.data.snapshot());
+    await read.get(Buffer.of(0));
+    leader.nowMs += leader.commandTimeoutMs;
+    leader.isActive = false;
+    await read.get(Buffer.of(0));
+    read.release();
+    assert.equal(leader.graceUntilMs, Number.NEGATIVE_INFINITY);
   });
 });
 

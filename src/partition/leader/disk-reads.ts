@@ -28,6 +28,7 @@ import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readRange, readSample } from '../records/element-reads.ts';
 import { PAGES_PER_STEP } from '../records/record-reader.ts';
+import { TimedRead } from '../records/timed-read.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { BlockSplits } from './block-splits.ts';
 import type { Evaluator } from './evaluator.ts';
@@ -209,7 +210,11 @@ export class DiskReads implements JobHolder {
     resident.pinCount++;
     try {
       if (!collection.isFullyLoaded) {
-        const source = { data: this.#host.data, slot: this.#host.slotOf(key), isOver };
+        const source = {
+          data: new TimedRead(this.#host).source(this.#host.data),
+          slot: this.#host.slotOf(key),
+          isOver,
+        };
         const round = job === null ? 0 : this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#parts.blockSplits.split(resident);
         else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);

@@ -18,13 +18,12 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { keysChangedBy, keysChangedIn } from '../records/changes/changed-keys.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
+import { TimedRead } from '../records/timed-read.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
 
 /** Number of keys among which RANDOMKEY chooses. */
 const RANDOM_PAGE_KEYS = 64;
-/** On a slow disk, a page ends after this share of the command timeout, so that a scan still makes progress. */
-const TIMEOUT_SHARE = 1 / 4;
 
 /** A page, read when LevelDB held the entry at `appliedIndex` or a later one. */
 interface Page extends ScannedRange {
@@ -133,12 +132,11 @@ export class JobScans {
   }
 
   async #read(request: ScanRequest, keyCount: number): Promise<Page> {
-    const { scanner, appliedIndex, appliedState, clock, commandTimeoutMs } = this.#host;
+    const { scanner, appliedIndex, appliedState } = this.#host;
     // The page may serve several evaluations, so it must not depend on a flush that can be undone.
     const flushedAt = appliedState.flushedAt[request.namespace] ?? 0;
-    const lateMs = clock.monotonicMs() + commandTimeoutMs * TIMEOUT_SHARE;
-    const isLate = (): boolean => clock.monotonicMs() >= lateMs;
-    return { ...(await scanner.scan(request, { flushedAt, keyCount, isLate })), appliedIndex };
+    const read = new TimedRead(this.#host);
+    return { ...(await scanner.scan(request, { flushedAt, keyCount, read })), appliedIndex };
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -52,6 +52,7 @@ import { flushedAsOf, type PastSource } from './past/past-source.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';
+import type { TimedRead } from './timed-read.ts';
 
 const HASH_BITS = 39n;
 const HASH_MASK = (1n << HASH_BITS) - 1n;
@@ -78,8 +79,8 @@ interface ScanOptions {
   readonly flushedAt?: Timestamp;
   /** The number of keys that the namespace has in this partition. Default: unknown. */
   readonly keyCount?: number;
-  /** True once a page must end. It is ignored if the request is for all keys. */
-  readonly isLate?: () => boolean;
+  /** The page ends when this read is late, unless the request is for all keys. */
+  readonly read?: Pick<TimedRead, 'isLate' | 'source'>;
 }
 
 /** What a scanner needs to use the index of names. */
@@ -108,8 +109,9 @@ export class Scanner {
 
   /** A page of the newest keys. It has the size that was asked for, as KEYS requires, unless few records are keys. */
   async scan(request: ScanRequest, options: ScanOptions = {}): Promise<ScannedRange> {
-    const { flushedAt = 0, isLate } = options;
-    const start = await this.#startOf(this.#data, request.cursor);
+    const { flushedAt = 0, read } = options;
+    const data = read?.source(this.#data) ?? this.#data;
+    const start = await this.#startOf(data, request.cursor);
     const steps = this.#indexedPage(request, start, options);
     let step = steps.next();
     for (; step.done !== true; step = steps.next())
@@ -117,9 +119,9 @@ export class Scanner {
     if (step.value !== undefined) return step.value;
     const isWhole = fitsOnePage(request, options);
     const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share() * (isWhole ? WHOLE_BUDGETS : 1)));
-    const isTimed = isLate !== undefined && Number.isFinite(request.count);
-    const query = { start, deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate } : budget };
-    return this.#walk(this.#data, request, query);
+    const isTimed = read !== undefined && Number.isFinite(request.count);
+    const query = { start, deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate: read.isLate } : budget };
+    return this.#walk(data, request, query);
   }
 
   /** As `scan`; undefined unless a few point reads are enough. */
@@ -187,7 +189,7 @@ export class Scanner {
     start: Uint8Array,
     options: ScanOptions,
   ): Generator<Promise<unknown> | undefined, ScannedRange | undefined, undefined> {
-    const { flushedAt = 0, keyCount = 0, isLate } = options;
+    const { flushedAt = 0, keyCount = 0, read } = options;
     const prefix = prefixOfGlob(request.filter);
     // The index has no keys of the metadata group, and no records of KAHUNA.ONCE.
     const isIndexed = this.#slots.first < SLOT_COUNT && request.namespace <= SEQUENCE_NAMESPACE;
@@ -214,7 +216,7 @@ export class Scanner {
       }
       const record = reader.readRecord(key);
       if (record === undefined || record.timestamp <= flushedAt) continue;
-      if (last !== null && (count >= countMax || (isTimed && isLate?.() === true)))
+      if (last !== null && (count >= countMax || (isTimed && read?.isLate() === true)))
         return { keys, ...this.#extentOf(request, start, { last, next: key }) };
       count++;
       last = key;

@@ -53,6 +53,7 @@ import {
 } from '../../records/past/past-keys.ts';
 import { answerOf, type PastSource } from '../../records/past/past-source.ts';
 import { nameOfScan, type Scanner } from '../../records/scanner.ts';
+import { TimedRead } from '../../records/timed-read.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
 import type { EvaluationView } from '../evaluation-view.ts';
@@ -65,6 +66,7 @@ const NOW = Number.MAX_SAFE_INTEGER;
 export interface HistoryHost extends EvaluationHost {
   readonly data: DataStore;
   readonly scanner: Scanner;
+  readonly isActive: boolean;
 }
 
 interface Waiter {
@@ -184,10 +186,8 @@ export class HistoryReads implements PastView {
   /** A page of the changes in a closed time range: nothing more can be committed in it. */
   changes(wanted: ChangesWanted): ChangesPage {
     const read = (source: PastSource): Promise<ChangesPage> => {
-      // On a slow disk a full page would miss its deadline, on every attempt.
-      const { clock, commandTimeoutMs } = this.#host;
-      const untilMs = clock.monotonicMs() + commandTimeoutMs / 4;
-      const budget = { ...CHANGES_BUDGET, isLate: () => clock.monotonicMs() > untilMs };
+      // On a slow disk, watchers should not wait for a full page.
+      const budget = { ...CHANGES_BUDGET, isLate: new TimedRead(this.#host).isLate };
       return readPastChanges(source, wanted, { budget, lists: this.#lists });
     };
     return this.#answer('changes', wanted.upTo, read, wanted.filter.isPrefix ? CONCURRENT_READS_MAX : 1);
@@ -236,7 +236,7 @@ export class HistoryReads implements PastView {
       // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
       await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
       const { data, appliedState: state, slots } = this.#host;
-      const snapshot = data.snapshot(concurrency);
+      const snapshot = new TimedRead(this.#host).snapshot(data.snapshot(concurrency));
       try {
         return await answerOf(read({ snapshot, state, slots: { ...slots }, slotOf: (key) => this.#host.slotOf(key) }));
       } finally {
