@@ -6,7 +6,9 @@ import { resolve } from 'node:path';
 import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
 import { unreachable } from '../base/assert.ts';
+import { silentLogger } from '../base/log.ts';
 import { quoteForShell } from '../base/quoted-words.ts';
+import { createNodePlatform } from '../node/platform/platform-node.ts';
 import { type ArchiveEvent, Archiver } from './archiver.ts';
 import { type Archive, describeHole, listArchives, pruneArchives, type Span } from './archives.ts';
 import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catalog.ts';
@@ -53,7 +55,7 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
 }
 
 export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
-  const target = await targetOf(call);
+  const target = await targetOf(call, signal);
   const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
   const facts = factsOf(
     await withSource(server, (source) => createBackup({ ...source, signal, warn: call.warn }, target, options)),
@@ -62,7 +64,7 @@ export async function create(call: Invocation, { server, signal }: Session, flag
 }
 
 export async function archive(call: Invocation, { server, signal }: Session, flags: ArchiveFlags): Promise<void> {
-  const target = await targetOf(call);
+  const target = await targetOf(call, signal);
   const report = (event: ArchiveEvent): void => {
     if (event.event === 'gap' || event.event === 'failure') call.warn(textOf(event));
     else call.print(textOf(event), { ...event, time: timeOf(event.timestamp) });
@@ -135,8 +137,9 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
   call.print(lines.join('\n'), { ...facts, directory });
 }
 
-function targetOf({ target, options }: Invocation): Promise<BackupTarget> {
-  return openTarget(target, options, process.env);
+function targetOf({ target, options, warn }: Invocation, signal?: AbortSignal): Promise<BackupTarget> {
+  const { clock, timers } = createNodePlatform(silentLogger);
+  return openTarget(target, options, process.env, { clock, timers, signal, warn });
 }
 
 function coverageOf(stock: Stock): string {

@@ -2,7 +2,7 @@
 import { Redis, type RedisOptions } from 'ioredis';
 import { silentLogger } from '../base/log.ts';
 import { createNodePlatform } from '../node/platform/platform-node.ts';
-import { ConnectionLost, type Source } from './source.ts';
+import { type Source, Unavailable } from './source.ts';
 
 const RECONNECT_MS = 500;
 /** A machine without power closes no connection, so one that owes a reply and is silent for this long is closed. */
@@ -29,7 +29,7 @@ export async function withSource<T>(server: RedisOptions, use: (source: Source) 
   const call = (command: string, ...args: readonly string[]): Promise<unknown> =>
     redis.callBuffer(command, ...args).catch((error: unknown) => {
       if (error instanceof Error && error.name === 'ReplyError') throw error;
-      throw new ConnectionLost(`lost the connection to the server: ${failures.last ?? String(error)}`);
+      throw new Unavailable(`lost the connection to the server: ${failures.last ?? String(error)}`);
     });
   try {
     await redis.connect().catch((error: unknown) => {

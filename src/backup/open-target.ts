@@ -1,5 +1,6 @@
 /** Opens the backup target that a command line or a setting names. */
 import { DirectoryTarget } from './directory-target.ts';
+import type { RetryContext } from './source.ts';
 import type { BackupTarget } from './target.ts';
 import { type Environment, type TargetOptions, s3OptionsOf } from './s3-options.ts';
 
@@ -7,9 +8,10 @@ export async function openTarget(
   name: string,
   options: TargetOptions,
   environment: Environment,
+  context: RetryContext,
 ): Promise<BackupTarget> {
   const s3 = s3OptionsOf(name, options, environment);
   if (s3 === null) return new DirectoryTarget(name);
   const { S3Target } = await import('./s3-target.ts');
-  return new S3Target(s3);
+  return new S3Target(s3, context);
 }

@@ -3,14 +3,12 @@
  */
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path/posix';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { AwsClient } from 'aws4fetch';
 import { XMLParser } from 'fast-xml-parser';
 import { sha256 } from './manifest.ts';
+import { retry, type RetryContext, Unavailable } from './source.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
-const ATTEMPTS_MAX = 6;
-const FIRST_PAUSE_MS = 200;
 const REQUEST_MS_MAX = 300_000;
 const XML_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -51,15 +49,17 @@ interface S3Document {
 export class S3Target implements BackupTarget {
   readonly name: string;
   readonly #options: S3Options;
+  readonly #context: RetryContext;
   readonly #client: AwsClient;
   readonly #parser = new XMLParser({
     parseTagValue: false,
     isArray: (name) => name === 'Contents' || name === 'CommonPrefixes',
   });
 
-  constructor(options: S3Options) {
+  constructor(options: S3Options, context: RetryContext) {
     this.name = `s3://${options.bucket}/${options.prefix}`;
     this.#options = options;
+    this.#context = context;
     this.#client = new AwsClient({ ...options, service: 's3' });
   }
 
@@ -112,11 +112,13 @@ export class S3Target implements BackupTarget {
     return this.#accepted(request, await this.#send(request));
   }
 
-  #accepted({ method, key }: S3Request, answer: S3Answer): Buffer {
+  #accepted(request: S3Request, answer: S3Answer): Buffer {
     if (answer.status < 300) return answer.body;
-    throw new Error(
-      `${method} s3://${this.#options.bucket}/${key} failed: ${answer.status} ${this.#codeOf(answer)}`.trim(),
-    );
+    throw new Error(this.#describe(request, answer));
+  }
+
+  #describe({ method, key }: S3Request, answer: S3Answer): string {
+    return `${method} s3://${this.#options.bucket}/${key} failed: ${answer.status} ${this.#codeOf(answer)}`.trim();
   }
 
   /** Only the code is shown: the rest of an error may repeat the session token. */
@@ -129,20 +131,36 @@ export class S3Target implements BackupTarget {
   }
 
   /** Every request may be repeated, because no file changes. */
-  async #send(request: S3Request): Promise<S3Answer> {
-    for (let attempt = 1; ; attempt++) {
-      const signed = await this.#sign(request);
-      try {
-        const response = await fetch(signed, { redirect: 'manual', signal: AbortSignal.timeout(REQUEST_MS_MAX) });
-        const { status } = response;
-        const body = await bodyOf(response, Math.max(request.bytesMax ?? 0, XML_BYTES_MAX));
-        if ((status < 500 && status !== 429) || attempt === ATTEMPTS_MAX) return { status, body };
-      } catch (cause) {
-        const reason = cause instanceof Error && cause.cause instanceof Error ? cause.cause.message : String(cause);
-        if (attempt === ATTEMPTS_MAX)
-          throw new Error(`no answer from ${this.#options.endpoint.origin}: ${reason}`, { cause });
-      }
-      await sleep(FIRST_PAUSE_MS * 2 ** (attempt - 1));
+  #send(request: S3Request): Promise<S3Answer> {
+    return retry(this.#context, async () => {
+      const answer = await this.#fetch(request);
+      const { status } = answer;
+      // S3 answers an upload that has stalled with status 400.
+      const isTimeout = status === 400 && this.#codeOf(answer) === 'RequestTimeout';
+      if (status >= 500 || status === 429 || isTimeout) throw new Unavailable(this.#describe(request, answer));
+      return answer;
+    });
+  }
+
+  async #fetch(request: S3Request): Promise<S3Answer> {
+    const signed = await this.#sign(request);
+    const { timers, signal } = this.#context;
+    // AbortSignal.any would leave a reference for each request in the signal of an archiver, which runs for months.
+    const end = new AbortController();
+    const abort = (): void => end.abort(new Error('the request timed out'));
+    const timer = timers.after(REQUEST_MS_MAX, abort);
+    signal?.addEventListener('abort', abort);
+    try {
+      signal?.throwIfAborted();
+      const response = await fetch(signed, { redirect: 'manual', signal: end.signal });
+      return { status: response.status, body: await bodyOf(response, Math.max(request.bytesMax ?? 0, XML_BYTES_MAX)) };
+    } catch (cause) {
+      signal?.throwIfAborted();
+      const reason = cause instanceof Error && cause.cause instanceof Error ? cause.cause.message : String(cause);
+      throw new Unavailable(`no answer from ${this.#options.endpoint.origin}: ${reason}`, { cause });
+    } finally {
+      timer.cancel();
+      signal?.removeEventListener('abort', abort);
     }
   }
 

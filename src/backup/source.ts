@@ -5,19 +5,23 @@ import type { Platform } from '../base/platform.ts';
 import { entriesIn } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
-/** A request is repeated for this long while a leader or the connection is missing. */
+/** A request is repeated for this long while a leader, a connection or the S3 store is missing. */
 const GRACE_MS = 60_000;
 const PAUSE_MS = 250;
 
-export class ConnectionLost extends Error {}
+/** The server or the store cannot answer at present. */
+export class Unavailable extends Error {}
 
-export interface Source extends Pick<Platform, 'clock' | 'timers'> {
-  /** Replies as in RESP2, with bytes for strings. Rejects with ConnectionLost, or an Error with the server's text. */
-  call(command: string, ...args: readonly string[]): Promise<unknown>;
+export interface RetryContext extends Pick<Platform, 'clock' | 'timers'> {
   /** Once it is aborted, pauses and further requests reject. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** Tells the user why the work is delayed. */
   readonly warn?: (text: string) => void;
+}
+
+export interface Source extends RetryContext {
+  /** Replies as in RESP2, with bytes for strings. Rejects with Unavailable, or an Error with the server's text. */
+  call(command: string, ...args: readonly string[]): Promise<unknown>;
 }
 
 /** Contains everything that was acknowledged before. */
@@ -51,24 +55,28 @@ export async function* readPages(source: Source, request: readonly string[], byt
   } while (cursor !== '0');
 }
 
-/** Retries the request while its failure may be transient. */
-export async function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
-  const untilMs = source.clock.monotonicMs() + GRACE_MS;
-  for (let attempt = 1; ; attempt++) {
-    source.signal?.throwIfAborted();
+export function ask(source: Source, command: string, ...args: readonly string[]): Promise<unknown> {
+  return retry(source, () => source.call(command, ...args));
+}
+
+/** Retries the request while its failure may be transient. The time counts from the first failure, which may be slow. */
+export async function retry<T>(context: RetryContext, request: () => Promise<T>): Promise<T> {
+  const { clock, signal, warn } = context;
+  signal?.throwIfAborted();
+  for (let untilMs: number | undefined; ; ) {
     try {
-      return await source.call(command, ...args);
+      return await request();
     } catch (error) {
-      const mayPass =
-        error instanceof ConnectionLost || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
-      if (!mayPass || source.clock.monotonicMs() >= untilMs) throw error;
-      if (attempt === 1) source.warn?.(`${error.message}; trying again for up to ${GRACE_MS / 1_000} s`);
+      const mayPass = error instanceof Unavailable || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
+      if (!mayPass || clock.monotonicMs() >= (untilMs ?? Infinity)) throw error;
+      if (untilMs === undefined) warn?.(`${error.message}; trying again for up to ${GRACE_MS / 1_000} s`);
+      untilMs ??= clock.monotonicMs() + GRACE_MS;
     }
-    await pause(source, PAUSE_MS);
+    await pause(context, PAUSE_MS);
   }
 }
 
-export async function pause({ timers, signal }: Source, ms: number): Promise<void> {
+export async function pause({ timers, signal }: RetryContext, ms: number): Promise<void> {
   signal?.throwIfAborted();
   await new Promise<void>((resolve) => {
     const end = (): void => {

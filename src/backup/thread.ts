@@ -32,7 +32,7 @@ export async function workInThread(): Promise<void> {
   };
   try {
     const { clock, timers } = createNodePlatform(silentLogger);
-    const target = await openTarget(task.location, {}, process.env);
+    const target = await openTarget(task.location, {}, process.env, { clock, timers });
     send({ kind: 'done', result: await runTask(task, target, { clock, timers, call }) });
   } catch (error) {
     send({ kind: 'failed', reason: messageOf(error) });

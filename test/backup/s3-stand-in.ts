@@ -64,11 +64,12 @@ function listing(keys: readonly string[], query: URLSearchParams): string {
 
 export async function startS3() {
   const objects = new Map<string, Buffer>();
-  /** Statuses of the next requests; 0 breaks the connection. */
+  /** Statuses of the next requests; 0 breaks the connection, 1 leaves it silent, and 400 is a stalled upload. */
   const faults: number[] = [];
   const answer = (request: IncomingMessage, body: Buffer): readonly [number, string | Buffer] => {
     const url = new URL(request.url!, endpoint);
-    if (faults.length > 0) return refusal(faults.shift()!, 'Fault');
+    const fault = faults.shift();
+    if (fault !== undefined) return refusal(fault, fault === 400 ? 'RequestTimeout' : 'Fault');
     if (!isSigned(request, url, body)) return refusal(403, 'SignatureDoesNotMatch');
     if (!url.pathname.startsWith('/bucket/')) return refusal(404, 'NoSuchBucket');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
@@ -84,7 +85,7 @@ export async function startS3() {
   const server = createServer(async (request, response) => {
     const [status, body] = answer(request, await buffer(request));
     if (status === 0) response.destroy();
-    else response.writeHead(status, { location: request.url }).end(body);
+    else if (status !== 1) response.writeHead(status, { location: request.url }).end(body);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -3,14 +3,30 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { openTarget } from '../../src/backup/open-target.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 
 describe('backup targets', () => {
   let s3: Awaited<ReturnType<typeof startS3>>;
   let root = '';
-  const open = (name: string, environment = {}) =>
-    openTarget(name, { s3Endpoint: s3.endpoint }, { ...CREDENTIALS, ...environment });
+  const time = new VirtualTime();
+  const context = { clock: time, timers: time };
+  const open = (name: string, environment = {}, signal?: AbortSignal) =>
+    openTarget(name, { s3Endpoint: s3.endpoint }, { ...CREDENTIALS, ...environment }, { ...context, signal });
+  /** Lets virtual time pass during the pauses between requests, which are the only timers that end within a second. */
+  const finished = async <T>(work: Promise<T>): Promise<T> => {
+    const after = mock.method(time, 'after', function (this: VirtualTime, ms: number, callback: () => void) {
+      if (ms < 1_000) setImmediate(() => void time.pass(ms));
+      return VirtualTime.prototype.after.call(this, ms, callback);
+    });
+    return work.finally(() => after.mock.restore());
+  };
+  const untilFaultsAreUsed = async () => {
+    while (s3.faults.length > 0) await new Promise(setImmediate);
+  };
+  afterEach(() => s3.faults.splice(0));
   before(async () => {
     s3 = await startS3();
     root = await mkdtemp(join(tmpdir(), 'kahuna-places-'));
@@ -39,17 +55,52 @@ describe('backup targets', () => {
   it('repeats a request after a passing fault, and follows no redirect', async () => {
     const target = await open('s3://bucket/faults');
     s3.faults.push(503, 0);
-    await target.write('a', 'b', Buffer.from('c'));
+    await finished(target.write('a', 'b', Buffer.from('c')));
     assert.equal(String(s3.objects.get('faults/a/b')), 'c');
     s3.faults.push(307);
     await assert.rejects(target.folders(), /failed: 307/);
+  });
+
+  it('outlasts an outage of the store of up to a minute', async () => {
+    const target = await open('s3://bucket/outage');
+    s3.faults.push(...Array(200).fill(503));
+    await finished(target.write('a', 'b', Buffer.from('c')));
+    s3.faults.push(...Array(300).fill(503));
+    await assert.rejects(finished(target.folders()), /failed: 503 Fault$/);
+  });
+
+  it('repeats an upload that the store has given up waiting for', async () => {
+    const target = await open('s3://bucket/stalled');
+    s3.faults.push(400);
+    await finished(target.write('a', 'b', Buffer.from('c')));
+  });
+
+  it('repeats a request whose timeout is longer than the time for repetitions', async () => {
+    const target = await open('s3://bucket/silent');
+    s3.faults.push(1);
+    const folders = target.folders();
+    await untilFaultsAreUsed();
+    await time.pass(299_999);
+    const repeated = finished(folders);
+    await time.pass(1);
+    assert.deepEqual(await repeated, []);
+  });
+
+  it('stops waiting for a silent store at its signal', async () => {
+    const stop = new AbortController();
+    const target = await open('s3://bucket/silent', {}, stop.signal);
+    s3.faults.push(1);
+    const folders = target.folders();
+    await untilFaultsAreUsed();
+    stop.abort();
+    await assert.rejects(folders, /aborted/);
   });
 
   it('sends the checksum that Object Lock requires with every upload, also an empty or a repeated one', async () => {
     const target = await open('s3://bucket/locked');
     for (const bytes of [Buffer.alloc(0), Buffer.alloc(100_000, 200)]) {
       s3.faults.push(503);
-      await target.write('a', 'b', bytes);
+      await finished(target.write('a', 'b', bytes));
       assert.deepEqual(s3.objects.get('locked/a/b'), bytes);
     }
   });
@@ -61,8 +112,8 @@ describe('backup targets', () => {
   });
 
   it('has no default for the endpoint or the credentials', async () => {
-    await assert.rejects(openTarget('s3://bucket', {}, CREDENTIALS), /--s3-endpoint/);
-    await assert.rejects(openTarget('s3://bucket', { s3Endpoint: s3.endpoint }, {}), /AWS_ACCESS_KEY_ID/);
+    await assert.rejects(openTarget('s3://bucket', {}, CREDENTIALS, context), /--s3-endpoint/);
+    await assert.rejects(openTarget('s3://bucket', { s3Endpoint: s3.endpoint }, {}, context), /AWS_ACCESS_KEY_ID/);
     for (const name of ['', 's3://', 's3://bucket/../other', 'gs://bucket'])
       await assert.rejects(open(name), /a backup target is/);
   });
