@@ -3,7 +3,7 @@ import { decodeContent } from '../partition/records/backup/entries.ts';
 import { type Entries, readChunks } from './chunks.ts';
 import { changed } from './differences.ts';
 import { isId, MANIFEST_FILE, type Manifest, readManifest } from './manifest.ts';
-import { BackupDamaged, hasFiles, type BackupTarget } from './target.ts';
+import { BackupDamaged, hasFiles, removeFiles, type BackupTarget } from './target.ts';
 import { EntryTotals } from './entry-totals.ts';
 
 /** A reader has one chunk of each backup of a chain in memory. */
@@ -103,7 +103,7 @@ export async function deleteBackup(target: BackupTarget, id: string): Promise<vo
   if (dependent !== undefined) throw new Error(`backup ${id} is the base of ${dependent.id}: delete that one first`);
   // If this is interrupted, what is left counts as incomplete.
   await target.remove(id, MANIFEST_FILE);
-  for (const file of await target.files(id)) await target.remove(id, file);
+  await removeFiles(target, id);
 }
 
 async function idsIn(target: BackupTarget): Promise<readonly string[]> {

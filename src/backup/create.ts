@@ -1,11 +1,12 @@
 /** Makes a backup of a running cluster. */
+import { messageOf } from '../base/errors.ts';
 import type { Timestamp } from '../base/ids.ts';
 import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
 import { CHUNK_BYTES, chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
 import { listHolds, withHeldTimestamp } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
-import type { BackupTarget } from './target.ts';
+import { type BackupTarget, removeFiles } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
 import { presentFormat, readPages, type Source } from './source.ts';
 import { EntryTotals } from './entry-totals.ts';
@@ -29,7 +30,13 @@ export async function createBackup(source: Source, target: BackupTarget, options
     const totals = new EntryTotals();
     const present = totals.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
     const entries = bases === null ? present : differences({ base: readBackup(target, bases), present });
-    const chunks = await writeChunks(target, id, entries);
+    const chunks = await writeChunks(target, id, entries).catch(async (error: unknown) => {
+      // Nothing can use these files, and an archiver that keeps trying would fill the target with them.
+      await removeFiles(target, id).catch((reason: unknown) =>
+        source.warn?.(`cannot delete the incomplete backup ${id}: ${messageOf(reason)}`),
+      );
+      throw error;
+    });
     return { id, timestamp: at, base: bases?.[0].id ?? null, ...totals.finish(), chunks, archives };
   });
   const format = await presentFormat(source);

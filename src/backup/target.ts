@@ -17,6 +17,10 @@ export async function hasFiles(target: BackupTarget, folder: string): Promise<bo
   return (await target.files(folder)).length > 0;
 }
 
+export async function removeFiles(target: BackupTarget, folder: string): Promise<void> {
+  for (const file of await target.files(folder)) await target.remove(folder, file);
+}
+
 /** The files were read, and are wrong. Other errors say nothing about the backup. */
 export class BackupDamaged extends Error {
   constructor(id: string, what: string) {

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { type ArchiveEvent, Archiver } from '../../src/backup/archiver.ts';
 import { listArchives, pruneArchives, verifyArchive } from '../../src/backup/archives.ts';
-import { completeBackups } from '../../src/backup/catalog.ts';
+import { completeBackups, listBackups } from '../../src/backup/catalog.ts';
 import type { Entries } from '../../src/backup/chunks.ts';
 import { coveredSpans, planRestore } from '../../src/backup/coverage.ts';
 import { createBackup } from '../../src/backup/create.ts';
@@ -413,6 +413,27 @@ describe('the archive of a running cluster', () => {
     assert.deepEqual(running.kinds(), ['began', 'segment', 'gap', 'began', 'segment']);
     await mustGiveBack(target, notes);
     await assert.rejects(entriesAt(target, lost.at), /is not covered. Covered: \S+ to \S+, \S+ to \S+$/);
+  });
+
+  it('leaves no files of the backups that fail after a gap, and begins anew even if it may not delete', async () => {
+    const { world, cluster, call, target } = await counted(1);
+    await call('SET', 'long', 'v'.repeat(5_000_000));
+    await cluster.time.pass(2 * LEASE_MS);
+    const full: MemoryTarget = Object.create(target);
+    full.write = (folder, file, bytes) =>
+      file === '00000001.gz' ? Promise.reject(new Error('no space')) : target.write(folder, file, bytes);
+    const warnings: string[] = [];
+    const { catchUp } = program(world, { ...world.source(), warn: (text) => warnings.push(text) }, full);
+    const states = async () => (await listBackups(target)).map(({ state }) => state).sort();
+    await assert.rejects(catchUp(), /no space/);
+    await assert.rejects(catchUp(), /no space/);
+    assert.deepEqual(await states(), ['complete']);
+    full.remove = () => Promise.reject(new Error('denied'));
+    await assert.rejects(catchUp(), /no space/);
+    assert.match(warnings.join(), /^cannot delete the incomplete backup \S+: denied$/);
+    delete full.write;
+    await catchUp();
+    assert.deepEqual(await states(), ['complete', 'complete', 'incomplete']);
   });
 
   it('names a gap when the cluster has forgotten flushes despite the hold', async () => {
