@@ -37,7 +37,7 @@ export interface RecoverOptions extends NewDirectory, Pick<SalvageOptions, 'adva
 export async function recover(names: readonly string[], options: RecoverOptions): Promise<Report> {
   const { directory } = options;
   const scratch = join(directory, SCRATCH);
-  const sources = await sourcesOf(names, await realPathOf(directory));
+  const sources = await sourcesOf(names, await realPathOf(directory), options.signal);
   mustBeNoFile(directory);
   await mustBeEmpty(directory, 'recovery');
   await markUnfinished(directory, UNFINISHED_RECOVERY);
@@ -56,7 +56,11 @@ export async function recover(names: readonly string[], options: RecoverOptions)
   }
 }
 
-async function sourcesOf(names: readonly string[], target: string): Promise<readonly StoppedDirectory[]> {
+async function sourcesOf(
+  names: readonly string[],
+  target: string,
+  signal: AbortSignal,
+): Promise<readonly StoppedDirectory[]> {
   const sources: StoppedDirectory[] = [];
   for (const name of names) {
     if (!existsSync(name)) throw new KahunaError('RECOVERY', `${name} does not exist`);
@@ -66,7 +70,7 @@ async function sourcesOf(names: readonly string[], target: string): Promise<read
     if (twin !== undefined) throw new KahunaError('RECOVERY', `${twin.name} and ${name} are the same directory`);
     if (`${target}${sep}`.startsWith(`${directory}${sep}`))
       throw new KahunaError('RECOVERY', `the new directory must lie outside of ${name}, which is not changed`);
-    const source = new StoppedDirectory(name, directory, join(target, SCRATCH, String(sources.length + 1)));
+    const source = new StoppedDirectory(name, directory, join(target, SCRATCH, String(sources.length + 1)), signal);
     await reading(source, () => readIdentity(source));
     sources.push(source);
   }

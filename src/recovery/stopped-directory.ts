@@ -33,14 +33,16 @@ export class StoppedDirectory implements Source {
   readonly disk = nodeDisk;
   readonly directory: string;
   readonly #scratch: string;
+  readonly #signal: AbortSignal;
   readonly #locks: { release(): Promise<void> }[] = [];
   #fingerprint = '';
 
   /** `directory` is absolute. `scratch` is a folder for this directory alone, which the caller deletes. */
-  constructor(name: string, directory: string, scratch: string) {
+  constructor(name: string, directory: string, scratch: string, signal: AbortSignal) {
     this.name = name;
     this.directory = directory;
     this.#scratch = scratch;
+    this.#signal = signal;
   }
 
   /** Rejects if a node is running there. Call `unlock` in any case. */
@@ -76,6 +78,7 @@ export class StoppedDirectory implements Source {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     // A log that begins with its first entry needs no store.
     for (const file of existsSync(original) ? await readdir(original, { withFileTypes: true }) : []) {
+      this.#signal.throwIfAborted();
       // Closing any descriptor of the file would release its lock.
       if (file.name === LOCK || file.isDirectory()) continue;
       await copyFile(join(original, file.name), join(directory, file.name), constants.COPYFILE_FICLONE);
