@@ -8,6 +8,7 @@ import { printable } from './words.ts';
 
 export type Argument = Buffer | string | number;
 export type Request = readonly [name: string, ...args: Argument[]];
+type Page = readonly [cursor: Buffer, items: Buffer[]];
 
 /** Long enough for RESTORE of the largest value. */
 const SILENCE_MS_MAX = 600_000;
@@ -105,11 +106,14 @@ export class Connection {
     }
   }
 
-  /** The pages of SCAN, or of `HSCAN key`. */
-  async *scan(command: Request, ...options: Argument[]): AsyncGenerator<Buffer[], void, void> {
+  /** The pages of SCAN, or of `HSCAN key`. `callPage` may repeat the request for a page. */
+  async *scan(
+    command: Request,
+    callPage = (call: () => Promise<Page>) => call(),
+  ): AsyncGenerator<Buffer[], void, void> {
     let cursor = '0';
     do {
-      const [next, page] = await this.call<[Buffer, Buffer[]]>(...command, cursor, 'COUNT', SCAN_COUNT, ...options);
+      const [next, page] = await callPage(() => this.call<Page>(...command, cursor, 'COUNT', SCAN_COUNT));
       cursor = String(next);
       if (page.length > 0) yield page;
     } while (cursor !== '0');

@@ -12,7 +12,7 @@ import { hasExpiringFields, withFieldExpiries } from '../values/rdb/rewrite.ts';
 import { asBuffer } from '../values/string.ts';
 import { type Connection, type Request, sumOf } from './connection.ts';
 import type { Progress } from './progress.ts';
-import { retryOn } from './retry.ts';
+import { retryIn, retryOn } from './retry.ts';
 
 /** Kahuna converts times of expiry by a wall clock that may differ by this much between its nodes. */
 export const CLOCK_SLACK_MS = 2000;
@@ -61,22 +61,21 @@ export function suspendedTimeOf(atMs: number): number {
  */
 export async function resumeExpiries(target: Connection, suspended: Suspended, progress: Progress): Promise<void> {
   if (!suspended.hasKeys && !suspended.hasFields) return;
-  await retryOn(target, async () => {
-    const sizes = await target.databaseSizes();
-    const report = progress.step('Resuming expiries', 'key');
-    let count = 0;
-    for (const [database, size] of sizes.entries()) {
-      if (size === 0) continue;
-      await target.call('SELECT', database);
-      for await (const keys of target.scan(['SCAN'])) {
+  const sizes = await retryOn(target, () => target.databaseSizes());
+  const report = progress.step('Resuming expiries', 'key');
+  let count = 0;
+  for (const [database, size] of sizes.entries()) {
+    if (size === 0) continue;
+    for await (const keys of target.scan(['SCAN'], (call) => retryIn(target, database, call))) {
+      await retryIn(target, database, async () => {
         if (suspended.hasFields) await resumeFields(target, keys);
         const times = await target.pipeline<string>(keys.map((key) => ['PEXPIRETIME', key]));
         await target.pipeline(corrections(keys, times, (key, atMs) => ['PEXPIREAT', key, atMs]));
-        count += keys.length;
-        report(count, count / sumOf(sizes));
-      }
+      });
+      count += keys.length;
+      report(count, count / sumOf(sizes));
     }
-  });
+  }
 }
 
 async function resumeFields(target: Connection, keys: readonly Buffer[]): Promise<void> {

@@ -6,7 +6,7 @@ import { InputEnded } from './input.ts';
 const GRACE_MS = 30_000;
 const PAUSE_MS = 250;
 
-/** Retries `work` while it fails for a reason that may be transient. */
+/** Retries `work` while it fails for a reason that may be transient. The time limit suits one step, not a whole scan. */
 export async function retry<T>(
   work: (isRepeated: boolean) => Promise<T>,
   signal?: AbortSignal,
@@ -36,4 +36,12 @@ export function retryOn<T>(connection: Connection, work: () => Promise<T>, signa
     signal,
     connection.say,
   );
+}
+
+/** The same in a database, which a new connection must select again. */
+export function retryIn<T>(connection: Connection, database: number, work: () => Promise<T>): Promise<T> {
+  return retryOn(connection, async () => {
+    await connection.call('SELECT', database);
+    return work();
+  });
 }

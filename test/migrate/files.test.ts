@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
 import { type KahunaCluster, startKahuna } from '../../compat/harness/kahuna.ts';
@@ -9,7 +10,7 @@ import { removeFolder, temporaryFolder } from '../../compat/harness/process.ts';
 import { waitFor } from '../../compat/harness/wait.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { Connection } from '../../src/migrate/connection.ts';
-import { Suspension } from '../../src/migrate/expiries.ts';
+import { Suspension, suspendedTimeOf } from '../../src/migrate/expiries.ts';
 import { Loader } from '../../src/migrate/loader.ts';
 import { Progress } from '../../src/migrate/progress.ts';
 import { UnsupportedData } from '../../src/migrate/unsupported.ts';
@@ -310,6 +311,30 @@ describe('importing and exporting files @slow', () => {
       runTool(proxy, ['import', RDB]),
     );
     assert.equal(await client.dbsize(), 7);
+  });
+
+  it('goes on with the search for other keys after a lost connection', async () => {
+    const trap: Trap = { side: 'request', text: 'SCAN', action: async () => 'cut' };
+    await withTrap(port, trap, (proxy) => runTool(proxy, ['import', RDB]));
+  });
+
+  it('resumes expiries despite two lost connections, however long it works between them', async () => {
+    await client.set('early', 1, 'PXAT', suspendedTimeOf(FUTURE));
+    await client.set('late', 1, 'PXAT', suspendedTimeOf(FUTURE));
+    await client.move('late', 1);
+    const now = performance.now.bind(performance);
+    const cutAnHourLater = async (): Promise<'cut'> => {
+      mock.method(performance, 'now', () => now() + 3_600_000);
+      return 'cut';
+    };
+    await withTrap(port, { side: 'request', text: 'early', action: async () => 'cut' }, (inner) =>
+      withTrap(inner, { side: 'request', text: 'late', action: cutAnHourLater }, (outer) =>
+        runTool(outer, ['import', '--resume-expiries']),
+      ),
+    ).finally(() => mock.reset());
+    assertFuture(await client.pexpiretime('early'));
+    await client.swapdb(0, 1);
+    assertFuture(await client.pexpiretime('late'));
   });
 
   it('exports one point in time, whatever is written meanwhile, and releases its hold', async () => {

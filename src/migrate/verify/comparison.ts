@@ -11,7 +11,7 @@ import type { Connection, Request } from '../connection.ts';
 import { CLOCK_SLACK_MS, suspendedTimeOf } from '../expiries.ts';
 import { KeyFilter } from '../key-filter.ts';
 import type { Progress } from '../progress.ts';
-import { retryOn } from '../retry.ts';
+import { retryIn, retryOn } from '../retry.ts';
 import { dumpOf, type KeyRecord, type SnapshotRecord } from '../snapshot-reader.ts';
 import { differenceOf, type ExpiryRule, hasOnlyExpiredFields } from './value-comparison.ts';
 import { counted, printable } from '../words.ts';
@@ -151,8 +151,7 @@ export class Comparison {
     // Keys that have expired since they were found can hide others in the count.
     if (size === 0 || (isSuspended && surplus <= 0)) return;
     let namedCount = 0;
-    await kahuna.call('SELECT', database);
-    for await (const keys of kahuna.scan(['SCAN'])) {
+    for await (const keys of kahuna.scan(['SCAN'], (call) => retryIn(kahuna, database, call))) {
       for (const key of keys.filter((each) => this.#names.lacks(database, each))) {
         this.#note(`key "${printable(key)}" of database ${database} is only in Kahuna`);
         this.#names.add(database, key);
