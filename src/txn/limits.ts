@@ -84,5 +84,3 @@ export const SETTLE_SLACK_MS = 2_000;
  * carried out, in ms.
  */
 export const DECISION_GRACE_MS = 10_000;
-/** Settlements under way at once, per node. */
-export const SETTLEMENTS_MAX = 256;

@@ -16,7 +16,7 @@ import { type Participant, transactionName } from '../../partition/records/key-l
 import type { OpenDecision } from '../../partition/records/open-transactions.ts';
 import type { TransactionId } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply } from '../../resp/reply.ts';
-import { DECISION_GRACE_MS, SETTLE_SLACK_MS, SETTLEMENTS_MAX } from '../limits.ts';
+import { DECISION_GRACE_MS, SETTLE_SLACK_MS } from '../limits.ts';
 import { type TransactionHost, stepAlone } from '../host.ts';
 import { outcomeOf } from '../step-replies.ts';
 
@@ -34,7 +34,10 @@ export class Recovery {
   readonly #host: TransactionHost;
   /** True if, as far as this node can tell, the coordinator of a transaction cannot end it any more. */
   readonly #isLost: (id: TransactionId) => boolean;
-  /** Settlements under way, by partition and transaction. */
+  /**
+   * Settlements under way, by partition and transaction: at most one for each open record. They share no limit, which
+   * those that wait for an unavailable partition would use up.
+   */
   readonly #underWay = new Set<string>();
 
   constructor(host: TransactionHost, isLost: (id: TransactionId) => boolean) {
@@ -73,7 +76,7 @@ export class Recovery {
 
   #start(group: GroupId, name: string, work: () => Promise<void>): void {
     const key = `${group}:${name}`;
-    if (this.#underWay.has(key) || this.#underWay.size >= SETTLEMENTS_MAX) return;
+    if (this.#underWay.has(key)) return;
     this.#underWay.add(key);
     work()
       .catch((error: unknown) =>
