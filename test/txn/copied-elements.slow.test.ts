@@ -170,6 +170,36 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
+  it('waits for a result that takes minutes to be written', async () => {
+    const world = await withSets();
+    const slowUntilMs = world.nowMs + 180_000;
+    world.interfere = async ({ line, run }) => {
+      const reply = await run();
+      return line === '1 DRAFT?' && world.nowMs < slowUntilMs ? STAGE_STATES.open : reply;
+    };
+    const reply = world.start(['SUNIONSTORE', '1all', '2set', '3set']);
+    while (world.nowMs < slowUntilMs) {
+      await world.settle();
+      await world.pass(1_000);
+    }
+    assert.equal(await world.settled(reply), `:${MANY + 5}`);
+    assert.equal(world.lines.filter((line) => line === '1 DRAFT all from 0').length, 1);
+  });
+
+  it('gives up and frees its keys if the partition of the result stops committing', async () => {
+    const world = await withSets();
+    world.leader(1).commit = () => undefined;
+    let reply: string | undefined;
+    void world.start(['SUNIONSTORE', '1all', '2set', '3set']).then((answer) => (reply = shown(answer)));
+    while (reply === undefined && world.nowMs < 4 * world.commandTimeoutMs) {
+      await world.settle();
+      await world.pass(500);
+    }
+    assert.match(reply ?? '', /^-TRYAGAIN .*nothing was applied/);
+    await world.settle();
+    assert.deepEqual(world.leftovers, []);
+  });
+
   it('stores many short members, in several keys at once too', async () => {
     const world = await Partitions.create();
     const numbers = Array.from({ length: 4_100 }, (_, i) => String(i));

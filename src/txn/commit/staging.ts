@@ -18,12 +18,8 @@ import type { Attempt } from './attempt.ts';
 /** A collection with more elements, or more bytes, is sent before the commit. */
 const COMMITTED_ELEMENTS_MAX = 4_000;
 const COMMITTED_BYTES_MAX = 1024 * 1024;
-/**
- * Interval at which the leader is asked whether everything is written, in ms, and the time after which the coordinator
- * gives up.
- */
+/** Interval at which the leader is asked whether everything is written, in ms. */
 const ASK_MS = 20;
-const GRACE_MS = 120_000;
 
 interface LongWrite {
   readonly write: KeyWrite;
@@ -59,13 +55,13 @@ export async function withStagedValue(
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
-  for (const untilMs = clock.monotonicMs() + GRACE_MS; clock.monotonicMs() < untilMs; ) {
+  // The writing may take any time. If the partition stops committing, a request times out.
+  for (;;) {
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
     await sleep(host, ASK_MS);
   }
-  return null;
 }
 
 function longest(writes: readonly KeyWrite[]): LongWrite | null {
