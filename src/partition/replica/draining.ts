@@ -3,9 +3,9 @@ import { sleep } from '../../base/pause.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { Replica } from './replica.ts';
 
-/** Interval between two checks for open transactions, and the number of checks during which no new ones may begin. */
+/** Interval between two checks for open transactions, and the time for which no new ones may begin, in ms. */
 const LOOK_MS = 5;
-const LOOKS_MAX = 100;
+const DRAIN_MS = 500;
 
 /**
  * Repeats `attempt` while it returns null, because transactions are open. Resolves with its result, or with null if
@@ -16,8 +16,11 @@ export async function whileDraining<T>(
   timers: Timers,
   attempt: () => T | null,
 ): Promise<T | null> {
+  const latenciesMs = replicas.map(({ leadership }) => leadership.activeLeaderState()?.host.baseLatencyMs ?? 0);
+  // A transaction that has just got its locks needs two round trips each to prepare, to commit and to resolve.
+  const limitMs = DRAIN_MS + 6 * Math.max(...latenciesMs);
   try {
-    for (let looks = 0; looks < LOOKS_MAX; looks++) {
+    for (let waitedMs = 0; waitedMs < limitMs; waitedMs += LOOK_MS) {
       const result = attempt();
       if (result !== null) return result;
       for (const replica of replicas) replica.leadership.activeLeaderState()?.admitTransactions(false);

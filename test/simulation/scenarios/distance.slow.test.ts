@@ -167,6 +167,20 @@ describe('between distant nodes', () => {
     await cluster.until('it leads', () => cluster.world.leaderOf(1)?.machine.name === 'n4', 6_000);
   });
 
+  it('two partitions are merged while transactions keep using them', async () => {
+    const { cluster, machine } = await startDistant({ roundTripMs: 150 });
+    let count = 0;
+    const kinds = cluster.keepBusy(
+      24,
+      (i) => cluster.world.machines[i % 3],
+      (i) => multi(['INCR', keyIn(i < 12 ? 1 : 2) + count++], ['INCR', keyIn(3 + (i % 4)) + count++]),
+    );
+    await cluster.pass(2_000);
+    await cluster.mustCall(machine, 'KAHUNA.CLUSTER', 'MERGE', 1, 2);
+    await cluster.until('one is gone', () => cluster.world.running(machine).cluster.partitions().length === 7, 10_000);
+    assert.deepEqual([...new Set(kinds)], ['ok']);
+  });
+
   it('the fences of optimistic transactions do not starve a renewal', async () => {
     const { cluster, machine } = await startDistant();
     const token = await cluster.mustCall(machine, ...ACQUIRE);
