@@ -7,7 +7,12 @@ import { strict as assert } from 'node:assert';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import { ANSWER_BYTES_MAX } from '../../src/commands/framework/answer-size.ts';
-import { CHANGES_BYTES_MAX, LOCK_LEASE_MAX_MS, LOCK_GRACE_TIMEOUTS } from '../../src/partition/limits.ts';
+import {
+  CHANGES_BYTES_MAX,
+  EXPIRED_PER_CYCLE_MAX,
+  LOCK_LEASE_MAX_MS,
+  LOCK_GRACE_TIMEOUTS,
+} from '../../src/partition/limits.ts';
 import { partitionLockKey } from '../../src/partition/records/open-transactions.ts';
 import {
   CHECK_REQUEST,
@@ -627,6 +632,22 @@ describe('a key with an expiry that a transaction holds', () => {
     world.leader.pass(100);
     await world.leader.settle();
     assert.equal(world.leader.applier.state.keyCounts[0], 0);
+  });
+
+  it('delays the expiry of no other key while other transactions keep ending', async () => {
+    const world = await World.create();
+    const held = Array.from({ length: EXPIRED_PER_CYCLE_MAX }, (_, i) => `held${i}`);
+    for (const key of held) world.leader.submit(key, ['SET', key, 'v', 'PX', '1000']);
+    await world.ask('SET', 'free', 'v', 'PX', '1010');
+    await world.lock(A, held, { leaseMs: 30_000 })();
+    world.leader.pass(999);
+    for (let ms = 0; ms < 50; ms++) {
+      await world.lock(B, ['other'])();
+      await world.release(B);
+      world.leader.pass(1);
+    }
+    await world.leader.settle();
+    assert.equal(world.leader.applier.state.keyCounts[0], held.length);
   });
 
   it('is left alone when the time comes that it had before a flush', async () => {

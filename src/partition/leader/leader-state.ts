@@ -95,16 +95,11 @@ export class LeaderState implements EvaluationContext {
     const past = new HistoryReads(host, view, results);
     const awaitExpiries = (): void => this.expiries.mustHaveCaughtUp();
     const ranges = new RangeReads(host, { view, time, scans, past, results, awaitExpiries });
-    // The deletion of expired keys may have waited for the transaction.
-    const onRelease = (): void => {
-      this.expiries.takeUpHeld();
-    };
     const waits = new KeyWaits(host, {
       waitTable,
       time,
       residents: view.residents,
       locks,
-      onRelease,
       check: (condition, name) => this.#evaluator.check(condition, name),
       change: (change) => this.#evaluator.changeInBackground(change),
     });

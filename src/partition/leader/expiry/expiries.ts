@@ -94,11 +94,6 @@ export class Expiries {
     if (this.heap.nextMs < nextMs) this.#time.wakeAtTime(this.heap.nextMs);
   }
 
-  /** A transaction has released keys: expired ones among them can be deleted. */
-  takeUpHeld(): void {
-    if (this.heap.takeUpHeld()) this.#time.wakeAtTime(this.heap.nextMs);
-  }
-
   /**
    * A failed command within EXEC or a script was undone, and with it the deletion of keys that it found expired:
    * deletes them again.
@@ -143,8 +138,10 @@ export class Expiries {
       this.#time.wakeAtTime(Math.max(Math.min(this.heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
       return;
     }
-    if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
-    if (this.heap.nextMs <= nowMs) this.#deleteDue();
+    if (this.#evaluator.view.participants.locks.exclusiveHolder === null) {
+      if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
+      if (this.heap.nextMs <= nowMs) this.#deleteDue();
+    }
     if (this.#catchUp !== null) this.#maybeEndCatchUp(this.#catchUp, nowMs);
     this.#time.wakeAtTime(this.heap.nextMs);
     if (this.#stored.nextMs > nowMs || this.isIndexed) this.#time.wakeAtTime(this.#stored.nextMs);
@@ -153,8 +150,7 @@ export class Expiries {
 
   /** Loads no more than one cycle deletes, and nothing while the heap is behind or cannot delete. */
   #loadDue(nowMs: number): void {
-    const { locks } = this.#evaluator.view.participants;
-    if (!this.#host.pressure.takesUpkeep || locks.exclusiveHolder !== null) return;
+    if (!this.#host.pressure.takesUpkeep) return;
     const records = this.#records;
     const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
     const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
@@ -168,15 +164,18 @@ export class Expiries {
 
   #deleteDue(): void {
     const { view } = this.#evaluator;
-    const { locks } = view.participants;
     this.#evaluator.beginInBackground();
     for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
       const resident = this.heap.takeDue(view.nowMs);
       if (resident === undefined) break;
+      // A key that a transaction holds is scheduled again when it is released (local-participants.ts).
+      if (resident.lock?.admits(null, true) === false) {
+        count++;
+        continue;
+      }
       const before = elementCount(resident);
-      if (locks.exclusiveHolder !== null || resident.lock?.admits(null, true) === false) this.heap.hold(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
-      else if (!this.#host.pressure.takesUpkeep && before > 0) this.heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
+      if (!this.#host.pressure.takesUpkeep && before > 0) this.heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else if (view.isOverdue(resident.namespace, resident.key)) this.heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
       else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));

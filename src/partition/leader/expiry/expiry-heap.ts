@@ -20,8 +20,6 @@ export class ExpiryHeap {
   #namespaces: Namespace[] = [];
   #keys: string[] = [];
   #times: number[] = [];
-  /** Expired keys that a transaction holds. */
-  #held: KeyName[] = [];
 
   constructor(residents: Pick<ResidentTable, 'get' | 'peek' | 'writeBack'>) {
     this.#residents = residents;
@@ -75,28 +73,10 @@ export class ExpiryHeap {
     return count;
   }
 
-  /** The key has expired, but a transaction holds it: it comes up again after `takeUpHeld`. */
-  hold({ namespace, key }: KeyName): void {
-    this.#held.push({ namespace, key });
-  }
-
-  /** Schedules the held keys again. False if there are none. */
-  takeUpHeld(): boolean {
-    if (this.#held.length === 0) return false;
-    const held = this.#held;
-    this.#held = [];
-    for (const { namespace, key } of held) {
-      const resident = this.#residents.get(namespace, key);
-      if (resident !== undefined && resident.dueAtMs !== 0) this.add(resident);
-    }
-    return true;
-  }
-
   clear(): void {
     this.#namespaces = [];
     this.#keys = [];
     this.#times = [];
-    this.#held = [];
   }
 
   /** Removes the nodes of keys that are gone, once they are the majority. */
@@ -111,9 +91,7 @@ export class ExpiryHeap {
       seen.set(resident.namespace, resident.key, true);
       live.push({ name: this.#nameAt(i), atMs: resident.scheduledAtMs });
     }
-    const held = this.#held;
     this.clear();
-    this.#held = held;
     for (const { name, atMs } of live) this.#push(name, atMs);
   }
 

@@ -35,8 +35,6 @@ interface KeyWaitsParts {
   readonly time: Pick<LeaderTime, 'now' | 'wakeAtTime'>;
   readonly residents: ResidentTable;
   readonly locks: KeyLocks;
-  /** Called when a transaction has released a key. */
-  readonly onRelease: () => void;
   /** See Evaluator.check. */
   readonly check: (condition: Condition, name: KeyName) => number;
   readonly change: LockOrderParts['change'];
@@ -148,7 +146,6 @@ export class KeyWaits implements JobHolder, KeyChecks {
       for (const queue of this.#behindPartitionLock) this.#schedule(queue);
       this.#behindPartitionLock.clear();
     }
-    this.#parts.onRelease();
   }
 
   #left(queue: KeyQueue, waiter: Waiter): void {
