@@ -28,7 +28,7 @@ import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readRange, readSample } from '../records/element-reads.ts';
 import { PAGES_PER_STEP } from '../records/record-reader.ts';
-import { TimedRead } from '../records/timed-read.ts';
+import { TimedRead } from '../../storage/data/timed-read.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { BlockSplits } from './block-splits.ts';
 import type { Evaluator } from './evaluator.ts';

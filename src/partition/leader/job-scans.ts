@@ -10,6 +10,7 @@
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
 import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
+import { TimedRead } from '../../storage/data/timed-read.ts';
 import { typeOf } from '../../values/codec.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { type Namespace, VALUE_TYPES } from '../../values/value.ts';
@@ -18,7 +19,6 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { keysChangedBy, keysChangedIn } from '../records/changes/changed-keys.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
-import { TimedRead } from '../records/timed-read.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
 

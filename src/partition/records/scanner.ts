@@ -43,6 +43,7 @@ import { PREFETCH_COUNT } from '../../storage/data/prefetcher.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
 import { chunksOf } from '../../storage/data/snapshot.ts';
 import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
+import type { TimedRead } from '../../storage/data/timed-read.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { countBelow } from '../../values/collections/name-ranges.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
@@ -52,7 +53,6 @@ import { flushedAsOf, type PastSource } from './past/past-source.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';
-import type { TimedRead } from './timed-read.ts';
 
 const HASH_BITS = 39n;
 const HASH_MASK = (1n << HASH_BITS) - 1n;

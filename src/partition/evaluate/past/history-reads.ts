@@ -25,6 +25,7 @@ import type { PastKey, PastView, ScanPage, ScanRequest } from '../../../commands
 import { fail, historyGone } from '../../../resp/errors.ts';
 import { CONCURRENT_READS_MAX } from '../../../storage/data/listed-iterator.ts';
 import type { DataStore } from '../../../storage/data/types.ts';
+import { TimedRead } from '../../../storage/data/timed-read.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { ChangeRequest } from '../../records/backup/change-cursor.ts';
@@ -53,7 +54,6 @@ import {
 } from '../../records/past/past-keys.ts';
 import { answerOf, type PastSource } from '../../records/past/past-source.ts';
 import { nameOfScan, type Scanner } from '../../records/scanner.ts';
-import { TimedRead } from '../../records/timed-read.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
 import type { EvaluationView } from '../evaluation-view.ts';

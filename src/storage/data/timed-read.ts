@@ -4,7 +4,7 @@
  * suspends the deadlines of the partition's requests (cluster/members/work-progress.ts).
  */
 import type { Clock } from '../../base/platform.ts';
-import type { DataSnapshot, RecordSource } from '../../storage/data/types.ts';
+import type { DataSnapshot, RecordSource } from './types.ts';
 
 /** The share of the command timeout after which a read is slow. */
 const TIMEOUT_SHARE = 1 / 4;
