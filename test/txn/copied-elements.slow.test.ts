@@ -173,6 +173,11 @@ describe('a command that needs large collections of several partitions', () => {
   it('waits for a result that takes minutes to be written', async () => {
     const world = await withSets();
     const slowUntilMs = world.nowMs + 180_000;
+    let isWriting = false;
+    world.leader(1).noteProgress = () => {
+      isWriting = true;
+    };
+    world.lastProgressMs = () => (isWriting ? world.nowMs : Number.NEGATIVE_INFINITY);
     world.interfere = async ({ line, run }) => {
       const reply = await run();
       return line === '1 DRAFT?' && world.nowMs < slowUntilMs ? STAGE_STATES.open : reply;
@@ -186,16 +191,19 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(world.lines.filter((line) => line === '1 DRAFT all from 0').length, 1);
   });
 
-  it('gives up and frees its keys if the partition of the result stops committing', async () => {
+  it('gives up an attempt if the partition of the result makes no progress', async () => {
     const world = await withSets();
-    world.leader(1).commit = () => undefined;
-    let reply: string | undefined;
-    void world.start(['SUNIONSTORE', '1all', '2set', '3set']).then((answer) => (reply = shown(answer)));
-    while (reply === undefined && world.nowMs < 4 * world.commandTimeoutMs) {
+    world.leader(1).isBackedUp = true;
+    const reply = world.start(['SUNIONSTORE', '1all', '2set', '3set']);
+    const attemptCount = (): number => world.lines.filter((line) => line === '1 DRAFT all from 0').length;
+    while (attemptCount() < 2 && world.nowMs < 180_000) {
       await world.settle();
-      await world.pass(500);
+      await world.pass(1_000);
     }
-    assert.match(reply ?? '', /^-TRYAGAIN .*nothing was applied/);
+    assert.equal(attemptCount(), 2);
+    world.leader(1).isBackedUp = false;
+    assert.equal(await world.settled(reply), `:${MANY + 5}`);
+    world.twoPhase.decisions.forgetSettled();
     await world.settle();
     assert.deepEqual(world.leftovers, []);
   });

@@ -20,6 +20,8 @@ const COMMITTED_ELEMENTS_MAX = 4_000;
 const COMMITTED_BYTES_MAX = 1024 * 1024;
 /** Interval at which the leader is asked whether everything is written, in ms. */
 const ASK_MS = 20;
+/** The writing may take any time, but the coordinator gives up if the partition reports no progress for this long. */
+const STALL_MS_MAX = 120_000;
 
 interface LongWrite {
   readonly write: KeyWrite;
@@ -55,13 +57,14 @@ export async function withStagedValue(
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
-  // The writing may take any time. If the partition stops committing, a request times out.
-  for (;;) {
+  const sentMs = clock.monotonicMs();
+  while (clock.monotonicMs() < Math.max(sentMs, host.partitions.lastProgressMs(group)) + STALL_MS_MAX) {
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
     await sleep(host, ASK_MS);
   }
+  return null;
 }
 
 function longest(writes: readonly KeyWrite[]): LongWrite | null {

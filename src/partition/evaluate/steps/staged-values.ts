@@ -28,13 +28,7 @@ export const stageSpec = spec('%TXDRAFT', 'readonly', STAGE_REQUEST, (view, requ
   // A page may arrive twice.
   if (collection.count < request.position) return STAGE_STATES.gone;
   view.participants.lease(participant, COPY_LEASE_MS);
-  if (collection.id !== '') return STAGE_STATES.written;
-  if (stagedValue.isComplete) {
-    // The coordinator waits as long as it gets this answer, so the answer must prove that entries are being committed.
-    view.isUnconfirmed = false;
-    view.reads.observeEvaluated();
-    return STAGE_STATES.open;
-  }
+  if (stagedValue.isComplete) return collection.id === '' ? STAGE_STATES.open : STAGE_STATES.written;
   for (const [name, payload] of request.elements?.entries() ?? []) collection.set(name, payload);
   if (request.isLast) {
     const refusal = view.disks?.refusalOfSize(collection.bytes) ?? null;
