@@ -3,6 +3,7 @@ import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
+import { openStream } from '../../src/commands/streams/stream.ts';
 import { KEYS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { cursorAfterKey } from '../../src/partition/records/scanner.ts';
 import { RangeIterator } from '../../src/storage/data/snapshot.ts';
@@ -80,6 +81,48 @@ describe('a stream with retained deletions', () => {
     leader.begin();
     await ask(leader, 'XDEL s 3');
     assert.match(await ask(leader, 'XRANGE s - + COUNT 2'), / 1-0 .* 4-0 /);
+  });
+
+  it('shares no lowest id with another stream of release 0.2.0 that has the same state', async () => {
+    const leader = await createLeader();
+    for (const key of ['a', 'b']) {
+      await askEach(leader, 300, (i) => `XADD ${key} ${i} f v`);
+      leader.submitOwn('rewrite', (view) => {
+        Object.assign(openStream(view, { namespace: 0, key }), { lastNode: null }).save();
+        return null;
+      });
+      await leader.settle();
+    }
+    for (const request of ['XDEL b 3 4 200', 'XDEL a 200', 'XDEL a 1 2']) await ask(leader, request);
+    assert.match(await ask(leader, 'XRANGE b - + COUNT 1'), / 1-0 /);
+  });
+
+  it('is read once for clients that ask for the same long range after a short one', async () => {
+    const leader = await createLeader();
+    await askEach(leader, CHANGE_COUNT, (i) => `XADD s ${i} f v`);
+    leader.begin();
+    const { read } = await costOf(leader, async () => {
+      await askEach(leader, 10, (i) => `XRANGE s - + COUNT ${i === 1 ? 1 : CHANGE_COUNT}`);
+    });
+    assert.ok(read < 3 * CHANGE_COUNT, `${read} records were read`);
+  });
+
+  it('serves a short range before the end of a long one with the same start', async () => {
+    const leader = await createLeader();
+    await askEach(leader, CHANGE_COUNT, (i) => `XADD s ${i} f v`);
+    leader.begin();
+    const iterate = leader.data.iterate.bind(leader.data);
+    leader.data.iterate = (range, options) => {
+      const iterator = iterate(range, options);
+      let chunkCount = 0;
+      const never = new Promise<never>(() => undefined);
+      return {
+        next: (...limits) => (++chunkCount > 4 ? never : iterator.next(...limits)),
+        close: () => iterator.close(),
+      };
+    };
+    leader.submit('long', ['XRANGE', 's', '-', '+']);
+    assert.match(await ask(leader, 'XRANGE s - + COUNT 1'), /^\*1 .* 1-0 /);
   });
 
   it('shows an entry that is added below the trimmed ones, after XSETID', async () => {

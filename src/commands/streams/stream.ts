@@ -141,7 +141,8 @@ export class Stream {
   /** True if no entry is left before those that were dropped, as far as memory can tell. */
   #hasDroppedOldest(): boolean {
     const to = this.#highestDroppedId;
-    if (to <= this.#lowestId || this.#elements.isSmall) return false;
+    // A state without a last node has no place for the bound.
+    if (to <= this.#lowestId || this.#elements.isSmall || this.lastNode === null) return false;
     return this.length === 0 || this.#elements.isKnownEmpty(this.#namesOf({ from: ID_MIN, to, count: 1 }));
   }
 

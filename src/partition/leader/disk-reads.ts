@@ -39,6 +39,8 @@ import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** Elements that a job reads ahead when it continues a range for the second time. */
 const READ_AHEAD_MIN = 64;
+/** The most elements of the first read of a range, for which other jobs may wait: one chunk. */
+const FIRST_READ_MAX = 512;
 /** After this many rounds, a job gets all pages of the strings that it needs. */
 const RANGE_ROUNDS_MAX = 4;
 
@@ -279,8 +281,8 @@ export class DiskReads implements JobHolder {
   }
 
   /**
-   * Loads a range of names, or of the stored order. A long run of retained deletions may follow its start. So it waits
-   * for a read that has the same start, and then reads only what is still missing.
+   * Loads a range of names, or of the stored order. A long run of retained deletions may follow its start. So all loads
+   * with the same start share a short first read, and then read what they still lack.
    */
   async #loadRange(
     source: ElementSource,
@@ -293,12 +295,13 @@ export class DiskReads implements JobHolder {
     let wanted = isOrder ? asked.members : asked;
     if (job !== null && loadedPartOf(collection, asked)?.holds({ ...wanted, count: 0 }) === true)
       wanted = { ...wanted, count: wanted.count + this.#nextReadAhead(job, collection) };
-    const subject = `${collection.id} ${isOrder} ${wanted.isReverse === true ? `<${wanted.to}` : `>${wanted.from}`}`;
-    const earlier = this.#shared.get(subject);
-    if (earlier === undefined) return this.#once(subject, () => read(source, collection, wanted));
-    await earlier;
+    const start = wanted.isReverse === true ? `<${wanted.to}` : `>${wanted.from}`;
+    const first = wanted.count <= FIRST_READ_MAX ? wanted : { ...wanted, count: FIRST_READ_MAX, isAll: false };
+    await this.#once(`${collection.id} ${isOrder} ${start}`, () => read(source, collection, first));
     const loaded = source.isOver() ? null : loadedPartOf(collection, asked);
-    if (loaded?.holds(wanted) === false) await read(source, collection, loaded.missing(wanted));
+    if (loaded === null || loaded.holds(wanted)) return;
+    const rest = loaded.missing(wanted);
+    await this.#once(`${collection.id} ${isOrder} ${JSON.stringify(rest)}`, () => read(source, collection, rest));
   }
 
   /**

@@ -89,7 +89,7 @@ export function readMembers(source: ElementSource, zset: LargeCollection, wanted
       const payload = elementPayload(stored);
       zset.admit(memberAt(zset.type, elementNameOf(key), payload), payload);
     }
-    // All members are being loaded or have been, or this order was given up, and its records are being deleted.
+    // All members are being loaded or have been, or this order was dropped, and its records are being deleted.
     if (!mayOrderPart(zset) || bareId(zset.storedOrder?.id ?? '') !== bareId(id)) return true;
     const order = partialOrderOf(zset);
     order.complete(rangeRead(wanted, elements));

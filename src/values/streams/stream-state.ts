@@ -8,7 +8,7 @@
  *   slash | the numbers of `IdempotenceState` with spaces between them, or nothing
  *   slash | the first id of `LastNode`, its numbers and `firstNodeCount` as varints, or nothing
  *
- * `lowestId` may follow those numbers. Release 0.4.0 ignores it, and drops it with the next change of an entry.
+ * `lowestId` may follow those numbers. Release 0.4.0 ignores it, and drops it whenever it writes the state.
  *
  * A hot path: XADD (benchmark: compat/bench).
  */
