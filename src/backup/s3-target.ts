@@ -10,6 +10,8 @@ import { retry, type RetryContext, Unavailable } from './source.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
 const REQUEST_MS_MAX = 300_000;
+/** A store that has never answered probably has another address, so it is given less time, in ms. */
+const FIRST_GRACE_MS = 6_000;
 const XML_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface S3Options {
@@ -55,6 +57,7 @@ export class S3Target implements BackupTarget {
     parseTagValue: false,
     isArray: (name) => name === 'Contents' || name === 'CommonPrefixes',
   });
+  #hasAnswered = false;
 
   constructor(options: S3Options, context: RetryContext) {
     this.name = `s3://${options.bucket}/${options.prefix}`;
@@ -132,14 +135,16 @@ export class S3Target implements BackupTarget {
 
   /** Every request may be repeated, because no file changes. */
   #send(request: S3Request): Promise<S3Answer> {
-    return retry(this.#context, async () => {
+    const attempt = async (): Promise<S3Answer> => {
       const answer = await this.#fetch(request);
+      this.#hasAnswered = true;
       const { status } = answer;
       // S3 answers an upload that has stalled with status 400.
       const isTimeout = status === 400 && this.#codeOf(answer) === 'RequestTimeout';
       if (status >= 500 || status === 429 || isTimeout) throw new Unavailable(this.#describe(request, answer));
       return answer;
-    });
+    };
+    return retry(this.#context, attempt, this.#hasAnswered ? undefined : FIRST_GRACE_MS);
   }
 
   async #fetch(request: S3Request): Promise<S3Answer> {

@@ -59,20 +59,21 @@ export function ask(source: Source, command: string, ...args: readonly string[])
   return retry(source, () => source.call(command, ...args));
 }
 
-/** Retries the request while its failure may be transient. The time counts from the first failure, which may be slow. */
-export async function retry<T>(context: RetryContext, request: () => Promise<T>): Promise<T> {
+/** Retries the request while its failure may be transient. The time counts from the first failure. */
+export async function retry<T>(context: RetryContext, request: () => Promise<T>, graceMs = GRACE_MS): Promise<T> {
   const { clock, signal, warn } = context;
   signal?.throwIfAborted();
-  for (let untilMs: number | undefined; ; ) {
+  for (let failedMs: number | undefined; ; ) {
     try {
       return await request();
     } catch (error) {
       const mayPass = error instanceof Unavailable || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
-      if (!mayPass || clock.monotonicMs() >= (untilMs ?? Infinity)) throw error;
-      if (untilMs === undefined) warn?.(`${error.message}; trying again for up to ${GRACE_MS / 1_000} s`);
-      untilMs ??= clock.monotonicMs() + GRACE_MS;
+      if (!mayPass || clock.monotonicMs() >= (failedMs ?? Infinity) + graceMs) throw error;
+      if (failedMs === undefined) warn?.(`${error.message}; trying again for up to ${graceMs / 1_000} s`);
+      failedMs ??= clock.monotonicMs();
     }
-    await pause(context, PAUSE_MS);
+    // The pauses grow, because a store may be asking for fewer requests.
+    await pause(context, PAUSE_MS + (clock.monotonicMs() - failedMs) / 4);
   }
 }
 

@@ -15,10 +15,10 @@ describe('backup targets', () => {
   const context = { clock: time, timers: time };
   const open = (name: string, environment = {}, signal?: AbortSignal) =>
     openTarget(name, { s3Endpoint: s3.endpoint }, { ...CREDENTIALS, ...environment }, { ...context, signal });
-  /** Lets virtual time pass during the pauses between requests, which are the only timers that end within a second. */
+  /** Lets virtual time pass during the pauses between requests, which are the only timers that end within a minute. */
   const finished = async <T>(work: Promise<T>): Promise<T> => {
     const after = mock.method(time, 'after', function (this: VirtualTime, ms: number, callback: () => void) {
-      if (ms < 1_000) setImmediate(() => void time.pass(ms));
+      if (ms < 60_000) setImmediate(() => void time.pass(ms));
       return VirtualTime.prototype.after.call(this, ms, callback);
     });
     return work.finally(() => after.mock.restore());
@@ -63,10 +63,21 @@ describe('backup targets', () => {
 
   it('outlasts an outage of the store of up to a minute', async () => {
     const target = await open('s3://bucket/outage');
-    s3.faults.push(...Array(200).fill(503));
+    await target.folders();
+    const startMs = time.monotonicMs();
+    s3.faults.push(...Array(18).fill(503));
     await finished(target.write('a', 'b', Buffer.from('c')));
-    s3.faults.push(...Array(300).fill(503));
+    assert.ok(time.monotonicMs() - startMs > 50_000);
+    s3.faults.push(...Array(30).fill(503));
     await assert.rejects(finished(target.folders()), /failed: 503 Fault$/);
+  });
+
+  it('gives up within seconds on a store that has never answered', async () => {
+    const target = await open('s3://bucket/absent');
+    const startMs = time.monotonicMs();
+    s3.faults.push(...Array(30).fill(0));
+    await assert.rejects(finished(target.folders()), /no answer from/);
+    assert.ok(time.monotonicMs() - startMs < 10_000);
   });
 
   it('repeats an upload that the store has given up waiting for', async () => {
