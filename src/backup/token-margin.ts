@@ -5,6 +5,7 @@ import { decodeGeneration, type Generation } from '../cluster/ephemeral/generati
 import { generationSpecs } from '../cluster/metadata/shared-text.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../partition/limits.ts';
 import { decodeContent, type Entry, encodeContent } from '../partition/records/backup/entries.ts';
+import { METADATA_SLOT } from '../storage/data/keys.ts';
 import { hasTokens, markOf, NO_TOKENS } from '../values/lock-marks.ts';
 import { floorNameOfSlot } from '../values/locks/floors.ts';
 import { Lock } from '../values/locks/lock.ts';
@@ -28,7 +29,8 @@ export function durableTokenFloor(nowMs: number, newest: Timestamp): number {
 
 /**
  * `tokenFloor`: the next token of every name is above this, also if the entries do not know the name. No backup has the
- * counter of ephemeral locks, which normally stays far below a timestamp, so by default it gets the same floor.
+ * counter of ephemeral locks, so by default it gets the same floor. That is above it unless it has been advanced before
+ * and has outrun the clock since.
  */
 export async function* advanced(
   entries: Entries,
@@ -65,7 +67,7 @@ function generationEntries(floor: number): readonly Entry[] {
   const generation: Generation = { ...decodeGeneration(''), tokensAfter: floor, tokensUpTo: floor };
   const entryOf = (key: string, value: string): Entry => {
     const body = encodeContent({ kind: 'whole', database: TEXT_NAMESPACE, expiresAtMs: 0, value });
-    return { slot: SLOT_COUNT, namespace: TEXT_NAMESPACE, key, subkey: '', body };
+    return { slot: METADATA_SLOT, namespace: TEXT_NAMESPACE, key, subkey: '', body };
   };
   // Revision 1, of one piece. A node reads the pieces as soon as it sees the revision, so that comes last.
   return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationSpecs.name, '1 1')];

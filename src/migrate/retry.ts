@@ -6,7 +6,7 @@ import { InputEnded } from './input.ts';
 const GRACE_MS = 30_000;
 const PAUSE_MS = 250;
 
-/** Retries `work` while it fails for a reason that may be transient. The time limit suits one step, not a whole scan. */
+/** Retries `work` while it fails for a reason that may be transient. The time limit suits one step, not a scan. */
 export async function retry<T>(
   work: (isRepeated: boolean) => Promise<T>,
   signal?: AbortSignal,

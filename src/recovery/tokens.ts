@@ -7,7 +7,7 @@
  */
 import { decodeGeneration, TOKEN_BLOCK } from '../cluster/ephemeral/generation.ts';
 
-/** Tokens stay exact for 9,000 recoveries. */
+/** Tokens stay exact for 9,000 recoveries, or for about 1,500 after a restore has raised them to a timestamp. */
 const BLOCKS_SKIPPED = 1_000;
 
 /** `generation`: the stored text, which is empty if there is none. */

@@ -209,7 +209,7 @@ export class Leaderships {
       this.#recentLags.some((lag) => lag.node === id && (lag.group === group || !isChosen));
     const canLead = (id: NodeId): boolean => id === node || (!isCatchingUp(id) && this.#canTakeOver(replica, id));
     if (isChosen) return [canLead(preferred) ? preferred : node, whom];
-    // The next leader would have to begin the snapshot again. One for a full disk may never end.
+    // The next leader would have to begin the snapshot again. A snapshot to a full disk may never end.
     if (core.followers().some(({ id, state }) => state === 'snapshot' && disks.hasSpace(id))) return [node, whom];
     const wanted =
       group === METADATA_GROUP ? activeNodes(topology.list) : (partition?.replicas ?? ephemeralVoters(topology));

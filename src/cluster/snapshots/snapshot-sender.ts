@@ -326,7 +326,7 @@ export class SnapshotSender {
 
   /**
    * Ends early, with null, if the receiver refuses the snapshot: it may be busy with another one, and is asked again
-   * soon. The same happens if it would refuse it at the end, because it takes that of no other leader meanwhile.
+   * soon. It also ends with the term, because the receiver refuses the next leader's snapshot while this one runs.
    */
   async #sendRecords(
     stream: SnapshotStream,

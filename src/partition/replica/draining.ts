@@ -3,7 +3,7 @@ import { sleep } from '../../base/pause.ts';
 import type { Timers } from '../../base/platform.ts';
 import type { Replica } from './replica.ts';
 
-/** Interval between two checks for open transactions, and the time for which no new ones may begin, in ms. */
+/** Interval between two checks for open transactions, and the least time for which no new ones may begin, in ms. */
 const LOOK_MS = 5;
 const DRAIN_MS = 500;
 

@@ -1,12 +1,12 @@
 /**
  * Some reads cannot be divided into pages: that of a whole value, or of a range that begins with many retained
- * deletions. With a fixed deadline they would fail on every attempt. So a read that is slow reports its progress, which
+ * deletions. With a fixed deadline they would fail on every attempt. So a read that is late reports its progress, which
  * suspends the deadlines of the partition's requests (cluster/members/work-progress.ts).
  */
 import type { Clock } from '../../base/platform.ts';
 import type { DataSnapshot, RecordSource } from './types.ts';
 
-/** The share of the command timeout after which a read is slow. */
+/** The share of the command timeout after which a read is late. */
 const TIMEOUT_SHARE = 1 / 4;
 
 interface TimedReadHost {
@@ -20,15 +20,15 @@ interface TimedReadHost {
 /** A read that begins now. */
 export class TimedRead {
   readonly #host: TimedReadHost;
-  readonly #slowMs: number;
+  readonly #lateMs: number;
 
   constructor(host: TimedReadHost) {
     this.#host = host;
-    this.#slowMs = host.clock.monotonicMs() + host.commandTimeoutMs * TIMEOUT_SHARE;
+    this.#lateMs = host.clock.monotonicMs() + host.commandTimeoutMs * TIMEOUT_SHARE;
   }
 
-  /** True once the read is slow. One that can end its page early should do so then. */
-  readonly isLate = (): boolean => this.#host.clock.monotonicMs() >= this.#slowMs;
+  /** A read that can end its page early should do so once it is late. */
+  readonly isLate = (): boolean => this.#host.clock.monotonicMs() >= this.#lateMs;
 
   /** The source through which the read reports its progress. */
   source(source: RecordSource): RecordSource {
@@ -45,7 +45,7 @@ export class TimedRead {
     return { ...this.source(snapshot), get: (key) => this.#step(snapshot.get(key)), release: () => snapshot.release() };
   }
 
-  /** A step begins, so an earlier one has ended. */
+  /** A reader asks for more only when its earlier steps have ended, so a stuck disk reports nothing. */
   #step<T>(reading: Promise<T>): Promise<T> {
     if (this.isLate() && this.#host.isActive) this.#host.noteProgress();
     return reading;

@@ -138,6 +138,7 @@ export class Expiries {
       this.#time.wakeAtTime(Math.max(Math.min(this.heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
       return;
     }
+    // No key can be deleted while a transaction holds the whole partition.
     if (this.#evaluator.view.participants.locks.exclusiveHolder === null) {
       if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
       if (this.heap.nextMs <= nowMs) this.#deleteDue();
@@ -148,7 +149,7 @@ export class Expiries {
     else this.#time.wakeAtTime(nowMs + UNINDEXED_PAUSE_MS);
   }
 
-  /** Loads no more than one cycle deletes, and nothing while the heap is behind or cannot delete. */
+  /** Loads no more than one cycle deletes, and nothing while the heap is behind or the log is full. */
   #loadDue(nowMs: number): void {
     if (!this.#host.pressure.takesUpkeep) return;
     const records = this.#records;
