@@ -5,7 +5,6 @@ import { decodeGeneration, type Generation } from '../cluster/ephemeral/generati
 import { generationSpecs } from '../cluster/metadata/shared-text.ts';
 import { CLOCK_AHEAD_MAX_MS } from '../partition/limits.ts';
 import { decodeContent, type Entry, encodeContent } from '../partition/records/backup/entries.ts';
-import { METADATA_SLOT } from '../storage/data/keys.ts';
 import { hasTokens, markOf, NO_TOKENS } from '../values/lock-marks.ts';
 import { floorNameOfSlot } from '../values/locks/floors.ts';
 import { Lock } from '../values/locks/lock.ts';
@@ -67,7 +66,8 @@ function generationEntries(floor: number): readonly Entry[] {
   const generation: Generation = { ...decodeGeneration(''), tokensAfter: floor, tokensUpTo: floor };
   const entryOf = (key: string, value: string): Entry => {
     const body = encodeContent({ kind: 'whole', database: TEXT_NAMESPACE, expiresAtMs: 0, value });
-    return { slot: METADATA_SLOT, namespace: TEXT_NAMESPACE, key, subkey: '', body };
+    // The records of the metadata group follow the last slot.
+    return { slot: SLOT_COUNT, namespace: TEXT_NAMESPACE, key, subkey: '', body };
   };
   // Revision 1, of one piece. A node reads the pieces as soon as it sees the revision, so that comes last.
   return [entryOf(PIECE_KEY, JSON.stringify(generation)), entryOf(generationSpecs.name, '1 1')];
