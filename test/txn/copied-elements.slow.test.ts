@@ -170,14 +170,9 @@ describe('a command that needs large collections of several partitions', () => {
     assert.deepEqual(world.leftovers, []);
   });
 
-  it('waits for a result that takes minutes to be written', async () => {
+  it('waits longer for a result the larger it is', async () => {
     const world = await withSets();
-    const slowUntilMs = world.nowMs + 180_000;
-    let isWriting = false;
-    world.leader(1).noteProgress = () => {
-      isWriting = true;
-    };
-    world.lastProgressMs = () => (isWriting ? world.nowMs : Number.NEGATIVE_INFINITY);
+    const slowUntilMs = world.nowMs + 122_000;
     world.interfere = async ({ line, run }) => {
       const reply = await run();
       return line === '1 DRAFT?' && world.nowMs < slowUntilMs ? STAGE_STATES.open : reply;
@@ -191,7 +186,7 @@ describe('a command that needs large collections of several partitions', () => {
     assert.equal(world.lines.filter((line) => line === '1 DRAFT all from 0').length, 1);
   });
 
-  it('gives up an attempt if the partition of the result makes no progress', async () => {
+  it('gives up an attempt if the partition of the result writes nothing', async () => {
     const world = await withSets();
     world.leader(1).isBackedUp = true;
     const reply = world.start(['SUNIONSTORE', '1all', '2set', '3set']);

@@ -20,8 +20,12 @@ const COMMITTED_ELEMENTS_MAX = 4_000;
 const COMMITTED_BYTES_MAX = 1024 * 1024;
 /** Interval at which the leader is asked whether everything is written, in ms. */
 const ASK_MS = 20;
-/** The writing may take any time, but the coordinator gives up if the partition reports no progress for this long. */
-const STALL_MS_MAX = 120_000;
+/**
+ * The coordinator gives up after this time in ms, plus the time that the value takes at this rate. A distant leader
+ * writes 256 KB for each round trip (STAGED_WRITES_UNCOMMITTED), so the rate allows round trips of 250 ms.
+ */
+const GRACE_MS = 120_000;
+const WRITTEN_BYTES_PER_MS = 1_000;
 
 interface LongWrite {
   readonly write: KeyWrite;
@@ -57,8 +61,9 @@ export async function withStagedValue(
     if (state !== STAGE_STATES.open) return null;
     position += elements.count;
   }
-  const sentMs = clock.monotonicMs();
-  while (clock.monotonicMs() < Math.max(sentMs, host.partitions.lastProgressMs(group)) + STALL_MS_MAX) {
+  // An element's record is about as large as the element in memory.
+  const untilMs = clock.monotonicMs() + GRACE_MS + collection.fullyLoadedBytes / WRITTEN_BYTES_PER_MS;
+  while (clock.monotonicMs() < untilMs) {
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
     if (state !== STAGE_STATES.open) return null;
