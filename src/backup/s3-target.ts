@@ -6,7 +6,7 @@ import { basename } from 'node:path/posix';
 import { AwsClient } from 'aws4fetch';
 import { XMLParser } from 'fast-xml-parser';
 import { sha256 } from './manifest.ts';
-import { retry, type RetryContext, Unavailable } from './source.ts';
+import { GRACE_MS, retry, type RetryContext, Unavailable } from './source.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
 const REQUEST_MS_MAX = 300_000;
@@ -144,7 +144,7 @@ export class S3Target implements BackupTarget {
       if (status >= 500 || status === 429 || isTimeout) throw new Unavailable(this.#describe(request, answer));
       return answer;
     };
-    return retry(this.#context, attempt, this.#hasAnswered ? undefined : FIRST_GRACE_MS);
+    return retry(this.#context, attempt, () => (this.#hasAnswered ? GRACE_MS : FIRST_GRACE_MS));
   }
 
   async #fetch(request: S3Request): Promise<S3Answer> {

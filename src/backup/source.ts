@@ -6,7 +6,7 @@ import { entriesIn } from '../partition/records/backup/entries.ts';
 import type { Entries } from './chunks.ts';
 
 /** A request is repeated for this long while a leader, a connection or the S3 store is missing. */
-const GRACE_MS = 60_000;
+export const GRACE_MS = 60_000;
 const PAUSE_MS = 250;
 
 /** The server or the store cannot answer at present. */
@@ -60,7 +60,7 @@ export function ask(source: Source, command: string, ...args: readonly string[])
 }
 
 /** Retries the request while its failure may be transient. The time counts from the first failure. */
-export async function retry<T>(context: RetryContext, request: () => Promise<T>, graceMs = GRACE_MS): Promise<T> {
+export async function retry<T>(context: RetryContext, request: () => Promise<T>, graceMs = () => GRACE_MS): Promise<T> {
   const { clock, signal, warn } = context;
   signal?.throwIfAborted();
   for (let failedMs: number | undefined; ; ) {
@@ -68,8 +68,8 @@ export async function retry<T>(context: RetryContext, request: () => Promise<T>,
       return await request();
     } catch (error) {
       const mayPass = error instanceof Unavailable || (error instanceof Error && TRANSIENT_REPLY.test(error.message));
-      if (!mayPass || clock.monotonicMs() >= (failedMs ?? Infinity) + graceMs) throw error;
-      if (failedMs === undefined) warn?.(`${error.message}; trying again for up to ${graceMs / 1_000} s`);
+      if (!mayPass || clock.monotonicMs() >= (failedMs ?? Infinity) + graceMs()) throw error;
+      if (failedMs === undefined) warn?.(`${error.message}; trying again for up to ${graceMs() / 1_000} s`);
       failedMs ??= clock.monotonicMs();
     }
     // The pauses grow, because a store may be asking for fewer requests.

@@ -63,7 +63,6 @@ describe('backup targets', () => {
 
   it('outlasts an outage of the store of up to a minute', async () => {
     const target = await open('s3://bucket/outage');
-    await target.folders();
     const startMs = time.monotonicMs();
     s3.faults.push(...Array(18).fill(503));
     await finished(target.write('a', 'b', Buffer.from('c')));
