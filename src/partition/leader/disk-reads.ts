@@ -39,7 +39,7 @@ import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 
 /** Elements that a job reads ahead when it continues a range for the second time. */
 const READ_AHEAD_MIN = 64;
-/** The most elements of the first read of a range, for which other jobs may wait: one chunk. */
+/** The most elements of the first read of a range, for which other jobs may wait. */
 const FIRST_READ_MAX = 512;
 /** After this many rounds, a job gets all pages of the strings that it needs. */
 const RANGE_ROUNDS_MAX = 4;
