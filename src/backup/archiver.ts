@@ -11,6 +11,7 @@
  */
 import { messageOf } from '../base/errors.ts';
 import type { Timestamp } from '../base/ids.ts';
+import { pause } from '../base/retry.ts';
 import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { archiveFolders, openArchive } from './archives.ts';
 import type { Entries } from './chunks.ts';
@@ -19,7 +20,7 @@ import { abandonHold, acquireHold, type Hold, listHolds, releaseHold, renewHold,
 import { newId } from './manifest.ts';
 import type { BackupTarget } from './target.ts';
 import { archiveFolder, writeSegment } from './segments.ts';
-import { pause, presentFormat, presentTimestamp, readPages, type Source } from './source.ts';
+import { presentFormat, presentTimestamp, readPages, type Source } from './source.ts';
 
 /** After a failure the pause doubles up to this length, unless the interval is longer. */
 const RETRY_MS_MAX = 60_000;

@@ -1,8 +1,9 @@
 /** The connection over which a backup is read. */
 import { Redis, type RedisOptions } from 'ioredis';
 import { silentLogger } from '../base/log.ts';
+import { Unavailable } from '../base/retry.ts';
 import { createNodePlatform } from '../node/platform/platform-node.ts';
-import { type Source, Unavailable } from './source.ts';
+import type { Source } from './source.ts';
 
 const RECONNECT_MS = 500;
 /** A machine without power closes no connection, so one that owes a reply and is silent for this long is closed. */

@@ -1,6 +1,6 @@
 /** Opens the backup target that a command line or a setting names. */
+import type { RetryContext } from '../base/retry.ts';
 import { DirectoryTarget } from './directory-target.ts';
-import type { RetryContext } from './source.ts';
 import type { BackupTarget } from './target.ts';
 import { type Environment, type TargetOptions, s3OptionsOf } from './s3-options.ts';
 

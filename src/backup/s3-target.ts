@@ -5,8 +5,8 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path/posix';
 import { AwsClient } from 'aws4fetch';
 import { XMLParser } from 'fast-xml-parser';
+import { GRACE_MS, retry, type RetryContext, Unavailable } from '../base/retry.ts';
 import { sha256 } from './manifest.ts';
-import { GRACE_MS, retry, type RetryContext, Unavailable } from './source.ts';
 import { FileTooLong, type BackupTarget } from './target.ts';
 
 const REQUEST_MS_MAX = 300_000;

@@ -3,7 +3,8 @@
  * twice.
  */
 import { Redis, type RedisOptions } from 'ioredis';
-import { messageOf, TRANSIENT_REPLY } from '../base/errors.ts';
+import { messageOf } from '../base/errors.ts';
+import { isTransient, Unavailable } from '../base/retry.ts';
 import { printable } from './words.ts';
 
 export type Argument = Buffer | string | number;
@@ -14,19 +15,12 @@ type Page = readonly [cursor: Buffer, items: Buffer[]];
 const SILENCE_MS_MAX = 600_000;
 const SCAN_COUNT = 1000;
 
-export class RequestFailed extends Error {
-  /** The connection was lost, or the server is temporarily unable to answer. The request may have been applied. */
-  readonly isPassing: boolean;
-  /** The first word of the server's error reply; null if there was no reply. */
-  readonly replyCode: string | null;
-
-  constructor(what: string, error: unknown) {
-    // Without a cause: the errors of ioredis carry arguments, including passwords.
-    super(`${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`);
-    const isReply = error instanceof Error && error.name === 'ReplyError';
-    this.isPassing = !isReply || TRANSIENT_REPLY.test(error.message);
-    this.replyCode = isReply ? (error.message.split(' ')[0] ?? null) : null;
-  }
+/** Unavailable if the connection was lost, or the server is temporarily unable to answer. */
+function failureOf(what: string, error: unknown): Error {
+  const isRefusal = error instanceof Error && error.name === 'ReplyError' && !isTransient(error);
+  // Without a cause: the errors of ioredis carry arguments, including passwords.
+  const message = `${what}: ${printable(messageOf(error)).replace(/\.$/, '')}`;
+  return isRefusal ? new Error(message) : new Unavailable(message);
 }
 
 export class Connection {
@@ -72,7 +66,7 @@ export class Connection {
       await client.connect();
       await client.ping();
     } catch (error) {
-      throw new RequestFailed(`Cannot connect to ${this.#name}`, reason ?? error);
+      throw failureOf(`Cannot connect to ${this.#name}`, reason ?? error);
     }
   }
 
@@ -81,7 +75,7 @@ export class Connection {
    * have arrived.
    */
   async pipeline<T>(requests: readonly Request[], isHarmless?: (error: Error, at: number) => boolean): Promise<T[]> {
-    if (this.#client === null) throw new RequestFailed(this.#name, 'not connected');
+    if (this.#client === null) throw failureOf(this.#name, 'not connected');
     const pipeline = this.#client.pipeline();
     for (const [name, ...args] of requests) pipeline.callBuffer(name, args);
     return ((await pipeline.exec()) ?? []).map(([error, reply], at) => {
@@ -89,7 +83,7 @@ export class Connection {
       const words = (requests[at] ?? [])
         .slice(0, 2)
         .map((word) => printable(Buffer.isBuffer(word) ? word : String(word)));
-      throw new RequestFailed(`${words.join(' ')} failed at ${this.#name}`, error);
+      throw failureOf(`${words.join(' ')} failed at ${this.#name}`, error);
     });
   }
 
@@ -99,11 +93,7 @@ export class Connection {
 
   /** Throws unless the server answers. One that runs a slow script answers with BUSY. */
   async mustBeAlive(): Promise<void> {
-    try {
-      await this.call('PING');
-    } catch (error) {
-      if (!(error instanceof RequestFailed && error.replyCode === 'BUSY')) throw error;
-    }
+    await this.pipeline([['PING']], ({ message }) => message.startsWith('BUSY '));
   }
 
   /** The pages of SCAN, or of `HSCAN key`. `callPage` may repeat the request for a page. */

@@ -14,6 +14,8 @@ import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { ImportJob } from './loader.ts';
 import { choosePointInTime, withoutRepeats } from './point-in-time.ts';
+import { retryOn } from './retry.ts';
+import { mustSeeAllOfKahuna } from './server-check.ts';
 import { openSourceFile, readSourceFile } from './source-files.ts';
 import { counted, printable } from './words.ts';
 import { Crc64 } from '../base/hashes.ts';
@@ -83,33 +85,36 @@ async function writePointInTime(
   version: number,
   write: Write,
 ): Promise<number> {
-  const [, id] = await kahuna.call<[Buffer, string]>(
-    'KAHUNA.HOLD',
-    'ACQUIRE',
-    `export-${randomUUID()}`,
-    0,
-    'PX',
-    LEASE_MS,
-  );
+  const acquire = ['ACQUIRE', `export-${randomUUID()}`, 0, 'PX', LEASE_MS];
+  const [, id] = await retryOn(kahuna, () => kahuna.call<[Buffer, string]>('KAHUNA.HOLD', ...acquire), signal);
+  const renew = (): Promise<string> => kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS);
   // A hold that has expired shows as HISTORYGONE in the next read.
   const renewal = setInterval(() => {
-    kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS).catch((error: unknown) => progress.say(messageOf(error)));
+    renew().catch((error: unknown) => progress.say(messageOf(error)));
   }, LEASE_MS / 5);
   try {
-    const { timestamp, sizes } = await choosePointInTime(kahuna);
-    const libraries = await kahuna.call<Buffer>('FUNCTION', 'DUMP');
+    const { timestamp, sizes } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal);
+    const libraries = await retryOn(kahuna, () => kahuna.call<Buffer>('FUNCTION', 'DUMP'), signal);
     await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
-    await kahuna.call('KAHUNA.ASOF', timestamp);
+    const enter = async (database: number): Promise<void> => {
+      // A new connection may lead to another node, or to a restored cluster, which has no holds.
+      await mustSeeAllOfKahuna(kahuna);
+      if ((await renew()) !== '1') throw new Error('Kahuna no longer has the hold of this export');
+      await kahuna.call('KAHUNA.ASOF', timestamp);
+      await kahuna.call('SELECT', database);
+    };
     const report = progress.step('Exporting', 'key');
     let count = 0;
     for (const database of sizes.keys()) {
-      await kahuna.call('SELECT', database);
+      const read = <T>(work: () => Promise<T>): Promise<T> => retryOn(kahuna, work, signal, () => enter(database));
+      await retryOn(kahuna, () => enter(database), signal);
       // Empty databases are not named, since Redis may have fewer.
       const heading = [encoded(OPCODES.database, (writer) => writer.length(database))];
-      for await (const page of withoutRepeats(kahuna.scan(['SCAN']))) {
+      for await (const page of withoutRepeats(kahuna.scan(['SCAN'], read))) {
         while (page.length > 0) {
           signal.throwIfAborted();
-          const records = await recordsOf(kahuna, page.splice(0, KEYS_PER_BATCH), version);
+          const keys = page.splice(0, KEYS_PER_BATCH);
+          const records = await read(() => recordsOf(kahuna, keys, version));
           await write([...heading.splice(0), ...records.flat()]);
           count += records.length;
         }

@@ -2,11 +2,12 @@
  * Copies a running Redis and replays its changes. After a lost connection it continues after the last complete change.
  */
 import { mustExist } from '../base/assert.ts';
+import { retry } from '../base/retry.ts';
 import { type LoggedCommand, readChange } from './change-reader.ts';
 import { InputEnded } from './input.ts';
 import type { ImportJob, Loader } from './loader.ts';
 import { ReplicaLink, type SourceAddress, type ReplicationPosition } from './replica-link.ts';
-import { retry } from './retry.ts';
+import { REAL_TIME } from './retry.ts';
 
 export interface ChangeSink {
   replay(commands: readonly LoggedCommand[]): Promise<void>;
@@ -70,7 +71,7 @@ export class Follower {
       if (lost === null || signal.aborted) return;
       this.#job.progress.say(`${lost.message}. Connecting again.`);
       try {
-        this.applied = await retry(() => this.#connect().resume(this.applied), signal);
+        this.applied = await retry({ ...REAL_TIME, signal }, () => this.#connect().resume(this.applied));
       } catch (error) {
         if (this.#closing.signal.aborted) return;
         throw error;

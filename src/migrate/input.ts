@@ -3,6 +3,7 @@
  * parsed, and grows with the bytes that arrive, never with a length that they merely announce. Returned bytes are never
  * overwritten.
  */
+import { Unavailable } from '../base/retry.ts';
 import { malformed } from '../values/rdb/malformed.ts';
 
 export type Parsing<T> = Generator<void, T, void>;
@@ -13,7 +14,7 @@ const LINE_BYTES_MAX = 4096;
 const NEWLINE = 0x0a;
 
 /** The file or the connection ended within an item. */
-export class InputEnded extends Error {}
+export class InputEnded extends Unavailable {}
 
 export class Input {
   readonly #nextChunk: () => Promise<Buffer | null>;

@@ -1,41 +1,30 @@
-import { setTimeout as pause } from 'node:timers/promises';
-import { type Connection, RequestFailed } from './connection.ts';
-import { InputEnded } from './input.ts';
+import { retry, type RetryContext } from '../base/retry.ts';
+import type { Connection } from './connection.ts';
 
-/** Long enough for an election or a restart. */
-const GRACE_MS = 30_000;
-const PAUSE_MS = 250;
-
-/** Retries `work` while it fails for a reason that may be transient. The time limit suits one step, not a scan. */
-export async function retry<T>(
-  work: (isRepeated: boolean) => Promise<T>,
-  signal?: AbortSignal,
-  say?: (line: string) => void,
-): Promise<T> {
-  let deadlineMs: number | undefined;
-  for (;;) {
-    try {
-      return await work(deadlineMs !== undefined);
-    } catch (error) {
-      const isPassing = error instanceof InputEnded || (error instanceof RequestFailed && error.isPassing);
-      if (!isPassing || performance.now() > (deadlineMs ?? Infinity)) throw error;
-      if (deadlineMs === undefined) say?.(`${error.message}. Trying again for up to ${GRACE_MS / 1000} s.`);
-      deadlineMs ??= performance.now() + GRACE_MS;
-    }
-    await pause(PAUSE_MS, undefined, { signal });
-  }
-}
-
-/** The same, on a new connection each time. Only for work that may be applied twice. */
-export function retryOn<T>(connection: Connection, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-  return retry(
-    async (isRepeated) => {
-      if (isRepeated) await connection.open();
-      return work();
+export const REAL_TIME: RetryContext = {
+  clock: { monotonicMs: () => performance.now() },
+  timers: {
+    after: (ms, callback) => {
+      const timeout = setTimeout(callback, ms);
+      return { cancel: () => clearTimeout(timeout) };
     },
-    signal,
-    connection.say,
-  );
+  },
+};
+
+/**
+ * Retries on a new connection, which `prepare` sets up. Only for work that may be applied twice. The time limit suits
+ * one step, not a scan.
+ */
+export function retryOn<T>(
+  connection: Connection,
+  work: () => Promise<T>,
+  signal?: AbortSignal,
+  prepare?: () => Promise<void>,
+): Promise<T> {
+  return retry({ ...REAL_TIME, signal, warn: connection.say }, async (isRepeated) => {
+    if (isRepeated) await connection.open().then(prepare);
+    return work();
+  });
 }
 
 /** The same in a database, which a new connection must select again. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { hashOfName } from '../../src/base/name-hash.ts';
+import { hashOfName } from '../../src/base/maps/name-hash.ts';
 
 describe('the hash of a name', () => {
   it('is the one by which release 0.4.0 has stored short and long names', () => {

@@ -355,6 +355,37 @@ describe('importing and exporting files @slow', () => {
     assert.equal(await client.scard('large'), 1000);
   });
 
+  for (const text of ['ACQUIRE', 'KAHUNA.TIME', 'KAHUNA.ASOF', 'SCAN', 'PEXPIRETIME']) {
+    it(`goes on with an export after a connection that was lost at ${text}`, async () => {
+      const path = join(folder, `lost-at-${text}.rdb`);
+      await client.set('a', 1);
+      await client.move('a', 3);
+      const action: Trap['action'] = async () => {
+        if (text === 'SCAN' || text === 'PEXPIRETIME') await client.multi().select(3).incr('a').select(0).exec();
+        return 'cut';
+      };
+      await withTrap(port, { side: 'request', text, action }, (proxy) => runTool(proxy, ['export', path]));
+      await client.flushall();
+      await tool('import', path);
+      await client.swapdb(0, 3);
+      assert.equal(await client.get('a'), '1');
+    });
+  }
+
+  it('exports nothing if the cluster of a new connection does not have its hold', async () => {
+    await client.set('a', 1);
+    const action: Trap['action'] = async () => {
+      for (const [, id] of (await client.call('KAHUNA.HOLD', 'LIST')) as number[][])
+        await client.call('KAHUNA.HOLD', 'RELEASE', id);
+      return 'cut';
+    };
+    const exporting = (proxy: number): Promise<string> => runTool(proxy, ['export', join(folder, 'other.rdb')]);
+    await assert.rejects(
+      withTrap(port, { side: 'request', text: 'SCAN', action }, exporting),
+      /no longer has the hold/,
+    );
+  });
+
   it('exports databases that get their first key just before its point in time', async () => {
     await client.mset('a', 1, 'b', 1);
     const action: Trap['action'] = async () => {

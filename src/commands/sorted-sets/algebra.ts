@@ -4,7 +4,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
-import { hashOfName } from '../../base/name-hash.ts';
+import { hashOfName } from '../../base/maps/name-hash.ts';
 import { fail, LIMIT_NEGATIVE, SYNTAX_ERROR } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { parseScore, scoreOf } from '../../values/score.ts';

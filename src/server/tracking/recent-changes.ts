@@ -5,7 +5,7 @@
  * Keys share a fixed number of buckets, so the memory is bounded and nothing has to be cleaned up. The price is a rare
  * needless invalidation. (Hot path: `changed`, once a tracking client has sent a script.)
  */
-import { hashOfName } from '../../base/name-hash.ts';
+import { hashOfName } from '../../base/maps/name-hash.ts';
 
 const BUCKETS = 16_384;
 

@@ -8,7 +8,7 @@
  * *order* of an element. It does not depend on the size of the table, so a scan that remembers the order it has reached
  * can continue in any other table of the same elements.
  */
-import { hashOfName } from '../../base/name-hash.ts';
+import { hashOfName } from '../../base/maps/name-hash.ts';
 
 const SEGMENT_BITS = 10;
 const SEGMENT_SIZE = 1 << SEGMENT_BITS;

@@ -15,7 +15,7 @@
  * Hot path (bench: locks in compat/bench).
  */
 import { mustExist } from '../../base/assert.ts';
-import { hashOfName } from '../../base/name-hash.ts';
+import { hashOfName } from '../../base/maps/name-hash.ts';
 import { storedClientBytes } from './client.ts';
 import type { Grant } from './grant.ts';
 

@@ -1,4 +1,4 @@
-import { hashOfName } from '../../base/name-hash.ts';
+import { hashOfName } from '../../base/maps/name-hash.ts';
 import type { Terms } from './grant.ts';
 import { type Grants, NO_GRANTS } from './grants.ts';
 

@@ -7,7 +7,7 @@
  * same length above 16,383 characters the same hash.
  */
 import { assert } from '../../../base/assert.ts';
-import { hashOfName } from '../../../base/name-hash.ts';
+import { hashOfName } from '../../../base/maps/name-hash.ts';
 import { BucketRange, BUCKETS_MIN, WHOLE } from './bucket-range.ts';
 import type { ResidentKey } from './resident-key.ts';
 import { hashPieces } from '../../../base/latin1.ts';

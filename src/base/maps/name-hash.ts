@@ -1,4 +1,4 @@
-import { PIECE_LENGTH } from './latin1.ts';
+import { PIECE_LENGTH } from '../latin1.ts';
 
 /**
  * 32 bits, signed, of a name with one character per byte (one-at-a-time: B. Jenkins, "Hash functions", Dr. Dobb's
