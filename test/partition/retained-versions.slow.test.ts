@@ -8,6 +8,7 @@ import { KEYS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { cursorAfterKey } from '../../src/partition/records/scanner.ts';
 import { RangeIterator } from '../../src/storage/data/snapshot.ts';
 import { TimedRead } from '../../src/storage/data/timed-read.ts';
+import { BLOCK_MEMBERS_MAX } from '../../src/values/collections/order-counts.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { watched } from '../simulation/planted/patch.ts';
 import { costOf } from './costs/meter.ts';
@@ -222,6 +223,28 @@ describe('a read that takes longer than the command timeout', () => {
       assert.match(await leader.ask(...request(at)).finally(undo), reply);
       assert.ok(leader.nowMs > deadlineMs);
       assert.equal(hasTimedOut, false);
+    });
+  }
+
+  for (const readMs of [0, 5_000]) {
+    it(`is reported by the split of a sorted set's block only if it is late: ${readMs} ms for each page`, async () => {
+      const leader = await createLeader();
+      const add = (from: number, count: number): Promise<string> =>
+        leader.ask('ZADD', 'z', ...Array.from({ length: count }, (_, i) => [`${from + i}`, `m${from + i}`]).flat());
+      leader.encodingLimits = () => ({ ...DEFAULT_ENCODING_LIMITS, 'zset-max-listpack-entries': 1 });
+      await add(0, 200);
+      await ask(leader, 'ZRANK z m0');
+      const counts = { pages: 0, reports: 0 };
+      leader.noteProgress = () => void counts.reports++;
+      const fulfilled = (): void => {
+        counts.pages++;
+        leader.nowMs += readMs;
+      };
+      const undo = watched(RangeIterator.prototype, 'next', { fulfilled });
+      for (let count = 0; count <= BLOCK_MEMBERS_MAX; count += 100) await add(200 + count, 100);
+      await leader.settle().finally(undo);
+      assert.ok(counts.pages > 0);
+      assert.equal(counts.reports > 0, readMs > 0);
     });
   }
 

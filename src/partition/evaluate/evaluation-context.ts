@@ -131,7 +131,7 @@ export interface EvaluationContext {
     unpin(id: string): void;
   };
   readonly expiries: {
-    /** The key was given an expiry earlier than its scheduled one. */
+    /** The key or one of its elements may expire earlier than scheduled. */
     schedule(resident: ResidentKey): void;
     /** Fields that are not in memory have new records. The first of them expires at this time; 0 = never. */
     expectStored(dueAtMs: number): void;

@@ -215,8 +215,7 @@ export class KeyChanges {
 
   /** The key or one of its elements may expire earlier than scheduled. */
   schedule(resident: ResidentKey): void {
-    const { dueAtMs, scheduledAtMs } = resident;
-    if (dueAtMs !== 0 && (scheduledAtMs === 0 || dueAtMs < scheduledAtMs)) this.#context.expiries.schedule(resident);
+    this.#context.expiries.schedule(resident);
   }
 
   /** `isMoved`: another key takes over the elements. */

@@ -290,7 +290,7 @@ export class LocalParticipants {
       const resident = this.#residents.get(lock.namespace, lock.key);
       if (resident !== undefined) resident.lock = lock.isHeld ? lock : null;
       // The deletion of an expired key may have waited for the transaction.
-      if (resident?.scheduledAtMs === 0 && resident.dueAtMs !== 0) this.#context.expiries.schedule(resident);
+      if (resident !== undefined) this.#context.expiries.schedule(resident);
       this.#context.waits.released(lock);
     }
     this.#context.waits.released(ALL_PARTICIPANTS);

@@ -4,9 +4,9 @@
  * that is given up only leaves a large block.
  */
 import { bareId } from '../../base/subrecord-ids.ts';
+import { TimedRead } from '../../storage/data/timed-read.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { OrderCounts } from '../../values/collections/order-counts.ts';
-import type { ReadOrderKeys } from '../../values/collections/recount.ts';
 import type { HistoryReads } from '../evaluate/past/history-reads.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
 import { openCounts, writeCounts } from '../evaluate/stored/stored-counts.ts';
@@ -55,6 +55,7 @@ export class BlockSplits {
 
   async #split(resident: ResidentKey, counts: OrderCounts, id: string): Promise<void> {
     const { evaluator, scheduler, past } = this.#parts;
+    const data = new TimedRead(this.#host).source(this.#host.data);
     let wasOver = false;
     const isOver = (): boolean => {
       const order = orderOf(resident);
@@ -66,14 +67,9 @@ export class BlockSplits {
     );
     if (blocks.length === 0) return;
     await past.reached(index);
-    const source = { data: this.#host.data, slot: this.#host.slotOf(resident.key), isOver };
-    for (const { recount, ...range } of blocks) {
-      const take = (orderKeys: ReadOrderKeys): void => {
-        recount.read(orderKeys);
-        this.#host.noteProgress();
-      };
-      if (!isOver()) await readOrderKeys(source, id, range, take);
-    }
+    const source = { data, slot: this.#host.slotOf(resident.key), isOver };
+    for (const { recount, ...range } of blocks)
+      if (!isOver()) await readOrderKeys(source, id, range, (orderKeys) => recount.read(orderKeys));
     if (!isOver()) counts.checkSplits();
     await scheduler.run(betweenEvaluations(() => this.#end(resident, counts, isOver())));
   }

@@ -100,7 +100,7 @@ export class StoredKeys {
     resident.version = fields.timestamp;
     resident.accessedAtSeconds = this.#clock.nowSeconds;
     this.#residents.charge(resident);
-    if (resident.dueAtMs !== 0) this.#context.expiries.schedule(resident);
+    this.#context.expiries.schedule(resident);
     return resident;
   }
 

@@ -87,8 +87,10 @@ export class Expiries {
     if (dueAtMs < nextMs) this.#time.wakeAtTime(dueAtMs);
   }
 
-  /** The key was given an expiry earlier than its scheduled one. */
+  /** The key or one of its elements may expire earlier than scheduled. */
   schedule(resident: ResidentKey): void {
+    const { dueAtMs, scheduledAtMs } = resident;
+    if (dueAtMs === 0 || (scheduledAtMs !== 0 && scheduledAtMs <= dueAtMs)) return;
     const { nextMs } = this.heap;
     this.heap.add(resident);
     if (this.heap.nextMs < nextMs) this.#time.wakeAtTime(this.heap.nextMs);
