@@ -16,7 +16,7 @@ import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { INDEX_RANGE, isBlockKey } from '../data/indexes/format.ts';
-import { isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
+import { entriesIn, isEndOfRange, readEntries, type KeyValueStore, type StoreRange } from '../data/key-value-store.ts';
 import { allRecords, intersection, isWithin, METADATA_SLOT, slotRange } from '../data/keys.ts';
 import { CHANGE_PIECE_RANGE } from '../data/metadata.ts';
 import type { DiskSpace } from './disk-space.ts';
@@ -73,7 +73,14 @@ export interface CompactorOptions {
   readonly store: KeyValueStore;
   readonly space: Pick<
     DiskSpace,
-    'level' | 'isTight' | 'storeBytes' | 'beforeWrite' | 'beforeCompaction' | 'mayCompact'
+    | 'level'
+    | 'isTight'
+    | 'storeBytes'
+    | 'freeBytes'
+    | 'ballastBytes'
+    | 'beforeWrite'
+    | 'beforeCompaction'
+    | 'mayCompact'
   >;
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
   readonly log: Logger;
@@ -88,6 +95,8 @@ export class Compactor {
   #isDeleting = false;
   #writtenBytes = 0;
   #writtenBeforeRoundBytes = 0;
+  /** The live records did not fit into this space. Counting them again and again would make LevelDB compact by itself. */
+  #refusedRoomBytes = 0;
   #followUps = 0;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
@@ -147,6 +156,7 @@ export class Compactor {
   }
 
   #note(region: number, bytes: number): void {
+    this.#refusedRoomBytes = 0;
     this.#deletedBytes[region] = Math.max(0, (this.#deletedBytes[region] ?? 0) + bytes);
   }
 
@@ -156,10 +166,26 @@ export class Compactor {
     return isTight ? PACES.tight : PACES.ample;
   }
 
-  /** A compaction may rewrite any of the live records, because the newest files span all keys. */
+  /**
+   * A compaction may rewrite any of the live records, because the newest files span all keys. Tables are compressed and
+   * the deleted bytes are not, so their difference is too low. If the whole tables do not fit, the records are counted.
+   */
   async #mayCompact(): Promise<boolean> {
-    const liveBytes = (await this.#sizeOf(allRecords())) - this.#deletedTotal();
-    return !this.#isClosed && this.#options.space.mayCompact(Math.max(0, liveBytes));
+    const { store, space } = this.#options;
+    const tableBytes = await this.#sizeOf(allRecords());
+    if (!this.#isClosed && space.mayCompact(tableBytes)) return true;
+    const roomBytes = space.freeBytes + space.ballastBytes;
+    if (this.#isClosed || roomBytes <= Math.max(tableBytes - this.#deletedTotal(), this.#refusedRoomBytes))
+      return false;
+    this.#refusedRoomBytes = roomBytes;
+    let liveBytes = 0;
+    for await (const [key, value] of entriesIn(store, allRecords())) {
+      liveBytes += key.length + value.length;
+      if (liveBytes >= roomBytes) return false;
+    }
+    if (!space.mayCompact(liveBytes)) return false;
+    this.#refusedRoomBytes = 0;
+    return true;
   }
 
   #deletedTotal(): number {

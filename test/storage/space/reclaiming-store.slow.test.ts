@@ -29,6 +29,7 @@ describe('a reclaiming store', () => {
   /** Sizes of the ranges that were compacted. */
   let compacted: number[];
   let readCount: number;
+  let iteratorCount = 0;
   let space;
 
   /** Each range appears to hold `deadBytes` of deleted records, so that a test need not write that much. */
@@ -50,6 +51,11 @@ describe('a reclaiming store', () => {
     inner.getSync = (key) => {
       readCount++;
       return getSync(key);
+    };
+    const iterator = inner.iterator.bind(inner);
+    inner.iterator = (options) => {
+      iteratorCount++;
+      return iterator(options);
     };
     const compactRange = inner.compactRange.bind(inner);
     inner.compactRange = async (range: StoreRange) => {
@@ -187,6 +193,25 @@ describe('a reclaiming store', () => {
     await iterator.close();
     await passRounds(2);
     assert.equal(askedCount, 0);
+  });
+
+  it('compacts only if the live records fit, although the deleted ones were larger than all tables', async () => {
+    const batch = store.batch();
+    for (let i = 0; i < COUNT; i++)
+      batch.put(spread(i), i % 4 === 0 ? randomBytes(VALUE_BYTES) : Buffer.alloc(VALUE_BYTES));
+    await writeBatch(batch);
+    await store.compactRange(allRecords());
+    compacted = [];
+    const room = { freeBytes: 2 * MB, ballastBytes: MB, mayCompact: (liveBytes: number) => liveBytes < 3 * MB };
+    Object.assign(space, { level: 'critical', isTight: true, ...room });
+    await write(COUNT, (i) => spread(i % 4 === 0 ? COUNT : i), 'delete');
+    await passRounds(1);
+    assert.deepEqual(compacted, []);
+    iteratorCount = 0;
+    await passRounds(1);
+    assert.equal(iteratorCount, 0, 'the records are not counted again');
+    await write(COUNT - 400, spread, 'delete');
+    await until(() => fileBytes() < 2 * MB);
   });
 
   it('waits while deletions go on', async () => {
