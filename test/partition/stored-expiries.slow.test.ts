@@ -178,6 +178,37 @@ describe('keys and fields that are not in memory', () => {
     assert.equal(leader.keyspaceStats.expiredKeys, 2);
   });
 
+  describe('in a locked hash with thousands of expired fields', () => {
+    async function lockHash(): Promise<World> {
+      const world = await World.create();
+      const { leader } = world;
+      await fillHash(leader, 'h', { count: 7_010, expiring: 7_000, ttlMs: 100 });
+      await world.ask('SET', 'other', 'v', 'PX', '200');
+      await world.prepare(A, { checks: await world.checksOf('h') });
+      await leader.takeOver();
+      await pass(leader, 200 + LATE_MS_MAX);
+      return world;
+    }
+
+    it('delay no other key, stay on disk, and are deleted after the release', async () => {
+      const world = await lockHash();
+      const { leader } = world;
+      assert.equal(leader.keyspaceStats.expiredKeys, 1);
+      assert.ok(hashAt(leader, 'h').heldCount <= EXPIRED_PER_CYCLE_MAX);
+      await world.resolve(A, 0);
+      await pass(leader, 1_000);
+      assert.equal(hashAt(leader, 'h').count, 10);
+    });
+
+    it('are not counted by a request that has waited for the release', async () => {
+      const world = await lockHash();
+      const length = world.plain('HLEN', 'h');
+      await world.resolve(A, 0);
+      await pass(world.leader, 1_000);
+      assert.equal(await length(), '10');
+    });
+  });
+
   it('are deleted in bounded portions if many expire at once, and not while the log is full', async () => {
     const leader = await TestLeader.create();
     const count = 5 * EXPIRED_PER_CYCLE_MAX;

@@ -15,6 +15,7 @@ import { WrongPartition } from '../../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import { EXPIRED_PER_CYCLE_MAX } from '../../limits.ts';
+import type { KeyLock } from '../../records/key-locks.ts';
 import type { BeforeRead, LoadedKey } from '../../records/record-reader.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import type { LeaderHost } from '../leader-host.ts';
@@ -40,6 +41,8 @@ export class ExpiredRecords {
   /** The keys and fields that were loaded so far, and their memory. */
   loadedCount = 0;
   loadedBytes = 0;
+  /** By id, the locked hashes whose expired fields were left on disk, with the earliest expiry among those. */
+  readonly skipped = new Map<string, { readonly lock: KeyLock; readonly dueMs: number }>();
   readonly #host: ExpiredRecordsHost;
   readonly #parts: ExpiredRecordsParts;
 
@@ -95,13 +98,21 @@ export class ExpiredRecords {
     const name = hash.nameOf(element);
     if (hash.find(name) !== null) return true;
     // To bound memory, loading stops while the hash has too many expired fields or remembers too many deleted ones.
-    if (hash.endedCount(nowMs) >= EXPIRED_PER_CYCLE_MAX) return false;
+    if (hash.endedCount(nowMs) >= EXPIRED_PER_CYCLE_MAX)
+      return this.#skipIfLocked(id, resident, fieldExpiryOf(payload));
     if (hash.isForgetful && !hash.forgetAbsent(resident.changedIndex, appliedIndex)) return this.#afterApplying();
     hash.admit(name, payload);
     this.loadedCount++;
     this.loadedBytes += payload.length;
     residents.charge(resident);
     changes.schedule(resident);
+    return true;
+  }
+
+  /** No field is deleted while a transaction holds the hash, so its entries in the index would hold up all others. */
+  #skipIfLocked(id: string, { lock }: ResidentKey, dueMs: number): boolean {
+    if (lock?.admits(null, true) !== false) return false;
+    this.skipped.set(id, { lock, dueMs: Math.min(dueMs, this.skipped.get(id)?.dueMs ?? dueMs) });
     return true;
   }
 

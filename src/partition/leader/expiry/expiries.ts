@@ -10,6 +10,7 @@
  * The heap also removes lapsed grants from the locks in memory, so that their expiry is reported (lock-observer.ts).
  */
 import type { LogIndex, Slot } from '../../../base/ids.ts';
+import { bareId } from '../../../base/subrecord-ids.ts';
 import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../../storage/data/keys.ts';
 import { isCollection } from '../../../values/codec.ts';
 import { Suspend } from '../../evaluate/evaluation-interrupts.ts';
@@ -140,6 +141,7 @@ export class Expiries {
       this.#time.wakeAtTime(Math.max(Math.min(this.heap.nextMs, this.#stored.nextMs), nowMs + PAUSED_CHECK_MS));
       return;
     }
+    this.#takeUpSkipped();
     // No key can be deleted while a transaction holds the whole partition.
     if (this.#evaluator.view.participants.locks.exclusiveHolder === null) {
       if (this.#stored.nextMs <= nowMs && this.isIndexed) this.#loadDue(nowMs);
@@ -149,6 +151,15 @@ export class Expiries {
     this.#time.wakeAtTime(this.heap.nextMs);
     if (this.#stored.nextMs > nowMs || this.isIndexed) this.#time.wakeAtTime(this.#stored.nextMs);
     else this.#time.wakeAtTime(nowMs + UNINDEXED_PAUSE_MS);
+  }
+
+  /** The release of a hash schedules it, so this runs soon afterwards. */
+  #takeUpSkipped(): void {
+    for (const [id, { lock, dueMs }] of this.#records.skipped) {
+      if (!lock.admits(null, true)) continue;
+      this.#records.skipped.delete(id);
+      this.#stored.rewind(dueMs);
+    }
   }
 
   /** Loads no more than one cycle deletes, and nothing while the heap is behind or the log is full. */
@@ -191,6 +202,7 @@ export class Expiries {
    * Throws Suspend if they are cold.
    */
   expiredFields({ slot, id }: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null {
+    if (this.#records.skipped.has(bareId(id))) return null;
     if (this.#stored.nextMs > nowMs) return [];
     const range = elementRange(slot, id);
     const { cold } = this.#evaluator.view.stored;

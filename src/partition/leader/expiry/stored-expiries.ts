@@ -6,7 +6,7 @@
  * that has all its keys in memory never reads the index.
  *
  * Invariant: each key or field that expires and is not in memory has an entry in the queue, or at the cursor or after
- * it. Entries may be obsolete.
+ * it, unless its hash was skipped (expired-records.ts). Entries may be obsolete.
  */
 import { boundAt, getPosition } from '../../../storage/data/indexes/bounds.ts';
 import { type IndexEntry, type IndexQuery, PREFETCHES_MAX } from '../../../storage/data/indexes/types.ts';
