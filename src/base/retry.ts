@@ -37,9 +37,13 @@ export async function retry<T>(
       if (failedMs === undefined) warn?.(`${error.message}; trying again for up to ${graceMs() / 1_000} s`);
       failedMs ??= clock.monotonicMs();
     }
-    // The pauses grow, because a store may be asking for fewer requests.
-    await pause(context, PAUSE_MS + (clock.monotonicMs() - failedMs) / 4);
+    await pause(context, backoffMs(clock.monotonicMs() - failedMs));
   }
+}
+
+/** The pause grows with the time since the first failure, because the other side may be asking for fewer requests. */
+export function backoffMs(failingMs: number): number {
+  return PAUSE_MS + Math.min(failingMs, GRACE_MS) / 4;
 }
 
 export async function pause({ timers, signal }: RetryContext, ms: number): Promise<void> {

@@ -489,6 +489,27 @@ describe('sending a snapshot', () => {
     assert.equal(bench.readCount, readCount);
   });
 
+  for (const voters of [
+    [1, 2, 3],
+    [1, 2],
+  ]) {
+    const isNeeded = voters.length === 2;
+    it(`that keeps failing is repeated ${isNeeded ? 'at once if a majority needs it' : 'after growing pauses'}`, async () => {
+      const { bench, replica } = await beginSending();
+      const followers = [{ id: 1, match: 0 }];
+      Object.assign(replica.core, { followers: () => followers, confState: { ...CONF, voters } });
+      // The core asks again at each heartbeat.
+      for (let ms = 0; ms < 10_000; ms += 100) {
+        bench.opened.at(-1).close();
+        await bench.time.pass(50);
+        bench.snapshotSender.send(replica, draftMessage(MESSAGE_TYPES.snapshot, 2, 1, 7));
+        await bench.time.pass(50);
+      }
+      const { length } = bench.opened;
+      assert.ok(isNeeded ? length > 90 : length > 5 && length < 15, `${length} attempts`);
+    });
+  }
+
   it('does not begin while the receiver installs that of an earlier leader', async () => {
     const bench = await new Bench().start();
     const reports: boolean[] = [];

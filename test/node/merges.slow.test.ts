@@ -275,6 +275,18 @@ describe('a merge', () => {
     await scene.close();
   });
 
+  it('is given up if a transaction stays in doubt, and can be requested again afterwards', async () => {
+    const scene = await Scene.start();
+    const { locks } = scene.replicaAt('n1', 1).leadership.activeLeaderState();
+    Object.defineProperty(locks, 'preparedCount', { value: 1, configurable: true });
+    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+    await scene.cluster.time.until(() => scene.nodes.get('n1').cluster.rebalancing.placementOf(1).state === 'steady');
+    delete locks.preparedCount;
+    await scene.ask('KAHUNA.CLUSTER MERGE 1 2');
+    await scene.until('4: 0-16383');
+    await scene.close();
+  });
+
   it('is refused with the reason', async () => {
     const scene = await Scene.start({ members: THREE, latencyMs: 20, values: { partitions: 4 } });
     const merge = (ids: string): Promise<Reply> => scene.ask(`KAHUNA.CLUSTER MERGE ${ids}`);

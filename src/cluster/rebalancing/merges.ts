@@ -71,6 +71,8 @@ export class Merges {
   #drivenTo: GroupId = 0;
   /** The last attempt for which a replica here was frozen, and since when (monotonic ms). */
   #frozen = { to: 0, sinceMs: 0 };
+  /** How often open transactions have kept this node from freezing the partitions for an attempt. */
+  #undrained = { to: 0, count: 0 };
 
   constructor(host: MergesHost) {
     this.#host = host;
@@ -147,6 +149,9 @@ export class Merges {
       if (outcome === 'frozen') {
         this.#drivenTo = merging.to;
         log.info('freezes two partitions to merge them', { ...merging });
+      } else if (outcome === 'undrained') {
+        if (this.#undrained.to !== merging.to) this.#undrained = { to: merging.to, count: 0 };
+        if (++this.#undrained.count >= ATTEMPTS_MAX) this.#giveUp(merging, 'a transaction in them stays open');
       } else if (outcome !== 'later') this.#giveUp(merging, outcome.obstacle);
     });
   }

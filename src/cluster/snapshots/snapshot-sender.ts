@@ -8,7 +8,8 @@
  *
  * A sender transfers one large snapshot at a time to each node, unless a majority depends on it. The node then installs
  * each while the next is sent (bench: compat/bench/growth). The others are postponed until they are asked for again.
- * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again.
+ * A snapshot that has failed before postpones no other, because the receiver may refuse it again and again. The next
+ * attempt follows after a growing pause, unless a majority depends on it.
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Pacer } from '../../base/pacer.ts';
@@ -16,6 +17,7 @@ import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
+import { backoffMs } from '../../base/retry.ts';
 import { encode } from '../../base/schema.ts';
 import { runAs } from '../../base/stalls.ts';
 import { isDamage } from '../../partition/damage.ts';
@@ -79,8 +81,8 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Keyed like `#sending`: the receivers of the large snapshots whose records are being sent. */
   readonly #transfers = new Map<string, NodeId>();
-  /** Their last snapshot was not installed. */
-  readonly #retried = new WeakSet<FollowerProgress>();
+  /** Their last snapshot was not installed: when the first of these attempts ended, and when the next may begin. */
+  readonly #retried = new WeakMap<FollowerProgress, { readonly sinceMs: number; readonly againMs: number }>();
   /** See `sendRelief`. The next snapshot counts as the one that frees the disk, even if the core asks for it. */
   readonly #onBegin = new WeakMap<FollowerProgress, () => void>();
   /** Streams that have not ended, by group and receiver. */
@@ -217,8 +219,10 @@ export class SnapshotSender {
 
   #mustWait(replica: Replica, to: NodeId): boolean {
     const follower = followerOf(replica, to);
-    if (follower === undefined || !this.postponed.has(follower)) return false;
-    return [...this.#transfers.values()].includes(to) && !isNeededForMajority(replica, to, this.#options.peers);
+    if (follower === undefined) return false;
+    const isPaused = this.#options.platform.clock.monotonicMs() < (this.#retried.get(follower)?.againMs ?? -Infinity);
+    const isQueued = this.postponed.has(follower) && [...this.#transfers.values()].includes(to);
+    return (isPaused || isQueued) && !isNeededForMajority(replica, to, this.#options.peers);
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
@@ -232,11 +236,10 @@ export class SnapshotSender {
     if (this.#mustWait(replica, to)) return false;
     this.postponed.delete(follower);
     if (isLarge && !this.#retried.has(follower)) this.#transfers.set(nameOf(replica.group, to), to);
-    this.#retried.add(follower);
     this.#onBegin.get(follower)?.();
     this.#onBegin.delete(follower);
     return this.#withBacklog(replica, { ...message, index: replica.appliedIndex }, async (backlog) => {
-      const isInstalled = await this.#deliver(replica, message, backlog);
+      const isInstalled = await this.#deliver(replica, message, backlog).finally(() => this.#backOff(follower));
       if (!isInstalled) return false;
       this.#retried.delete(follower);
       // The backlog may wait long for a full follower, and must not hold up other streams meanwhile.
@@ -244,6 +247,12 @@ export class SnapshotSender {
       await backlog.send();
       return true;
     });
+  }
+
+  #backOff(follower: FollowerProgress): void {
+    const nowMs = this.#options.platform.clock.monotonicMs();
+    const sinceMs = this.#retried.get(follower)?.sinceMs ?? nowMs;
+    this.#retried.set(follower, { sinceMs, againMs: nowMs + backoffMs(nowMs - sinceMs) });
   }
 
   #windowOf(node: NodeId): BacklogWindow {

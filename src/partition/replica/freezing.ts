@@ -47,8 +47,8 @@ export interface FreezingHost {
   readonly carryOutDecisions: (replica: Replica) => void;
 }
 
-/** 'later': it is not possible now. */
-export type Freezing = 'frozen' | 'later' | { readonly obstacle: string };
+/** 'later': it is not possible now. 'undrained': transactions have stayed open, and new ones have waited in vain. */
+export type Freezing = 'frozen' | 'later' | 'undrained' | { readonly obstacle: string };
 
 /** Resolves with 'frozen' when the entry is in both logs. */
 export async function freezePartitions(
@@ -69,7 +69,7 @@ export async function freezePartitions(
       ? 'frozen'
       : 'later';
   });
-  return outcome ?? 'later';
+  return outcome ?? 'undrained';
 }
 
 function isDrained({ locks, decisions }: LeaderState): boolean {
