@@ -6,9 +6,9 @@ import { resolve } from 'node:path';
 import Table from 'cli-table3';
 import type { RedisOptions } from 'ioredis';
 import { unreachable } from '../base/assert.ts';
-import { silentLogger } from '../base/log.ts';
 import { quoteForShell } from '../base/quoted-words.ts';
-import { createNodePlatform } from '../node/platform/platform-node.ts';
+import type { RetryContext } from '../base/retry.ts';
+import { nodeClock, NodeTimers } from '../node/platform/platform-time.ts';
 import { type ArchiveEvent, Archiver } from './archiver.ts';
 import { type Archive, describeHole, listArchives, pruneArchives, type Span } from './archives.ts';
 import { completeBackups, deleteBackup, listBackups, manifestsOf } from './catalog.ts';
@@ -28,10 +28,6 @@ export interface Invocation {
   /** Prints the human-readable text, or the machine-readable report. */
   print(text: string, facts: unknown): void;
   readonly warn: (text: string) => void;
-}
-
-export interface Session {
-  readonly server: RedisOptions;
   /** Aborted by Ctrl-C at the prompt. */
   readonly signal: AbortSignal;
 }
@@ -49,33 +45,31 @@ export interface ArchiveFlags {
   readonly once?: boolean;
 }
 
-export interface RestoreFlags extends Omit<RestoreOptions, 'directory'> {
+export interface RestoreFlags extends Omit<RestoreOptions, 'directory' | 'signal'> {
   readonly backup?: string;
   readonly at?: Span;
 }
 
-export async function create(call: Invocation, { server, signal }: Session, flags: CreateFlags): Promise<void> {
-  const target = await targetOf(call, signal);
+export async function create(call: Invocation, server: RedisOptions, flags: CreateFlags): Promise<void> {
+  const target = await targetOf(call);
   const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
-  const facts = factsOf(
-    await withSource(server, (source) => createBackup({ ...source, signal, warn: call.warn }, target, options)),
-  );
+  const facts = factsOf(await withSource(server, contextOf(call), (source) => createBackup(source, target, options)));
   call.print(`Created ${facts.id}: ${kindOf(facts)}, ${facts.keys} keys, ${sizeOf(facts)}.`, facts);
 }
 
-export async function archive(call: Invocation, { server, signal }: Session, flags: ArchiveFlags): Promise<void> {
-  const target = await targetOf(call, signal);
+export async function archive(call: Invocation, server: RedisOptions, flags: ArchiveFlags): Promise<void> {
+  const target = await targetOf(call);
   const report = (event: ArchiveEvent): void => {
     if (event.event === 'gap' || event.event === 'failure') call.warn(textOf(event));
     else call.print(textOf(event), { ...event, time: timeOf(event.timestamp) });
   };
   const options = { intervalMs: flags.interval, leaseMs: flags.lease, bytesPerSecond: flags.rate, report };
-  await withSource(server, async (source) => {
-    const archiver = new Archiver({ ...source, signal, warn: call.warn }, target, options);
+  await withSource(server, contextOf(call), async (source) => {
+    const archiver = new Archiver(source, target, options);
     try {
       await (flags.once === true ? archiver.catchUp() : archiver.run());
     } catch (error) {
-      if (flags.once === true || !signal.aborted) throw error;
+      if (flags.once === true || !call.signal.aborted) throw error;
     }
   });
 }
@@ -108,7 +102,7 @@ export async function verify(call: Invocation, id: string | undefined): Promise<
 
 export async function prune(call: Invocation, before: Span): Promise<void> {
   const target = await targetOf(call);
-  const files = await pruneArchives(target, await completeBackups(target), before);
+  const files = await pruneArchives(target, await completeBackups(target), before, call.signal);
   call.print(`Deleted ${files} files of the archive.`, { files });
 }
 
@@ -122,7 +116,7 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
   const plan = await planRestore(target, flags);
   const directory = resolve(path);
   const { restorePointInTime } = await import('./restore.ts');
-  const keys = await restorePointInTime(target, plan, { ...flags, directory });
+  const keys = await restorePointInTime(target, plan, { ...flags, directory, signal: call.signal });
   const segments = plan.archived?.segments.length ?? 0;
   const facts = { ...factsOf(plan.backup), time: timeOf(plan.at), timestamp: plan.at, keys, segments };
   const shape = `--node-id ${flags.nodeId} --partitions ${flags.partitions} --replication-factor ${flags.replicationFactor}`;
@@ -137,9 +131,12 @@ export async function restore(call: Invocation, path: string, flags: RestoreFlag
   call.print(lines.join('\n'), { ...facts, directory });
 }
 
-function targetOf({ target, options, warn }: Invocation, signal?: AbortSignal): Promise<BackupTarget> {
-  const { clock, timers } = createNodePlatform(silentLogger);
-  return openTarget(target, options, process.env, { clock, timers, signal, warn });
+function targetOf(call: Invocation): Promise<BackupTarget> {
+  return openTarget(call.target, call.options, process.env, contextOf(call));
+}
+
+function contextOf({ signal, warn }: Invocation): RetryContext {
+  return { clock: nodeClock, timers: new NodeTimers(), signal, warn };
 }
 
 function coverageOf(stock: Stock): string {

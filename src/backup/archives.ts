@@ -98,7 +98,12 @@ export async function verifyArchive(target: BackupTarget, archive: Archive): Pro
 }
 
 /** Deletes the segments that no point in time from `before` on needs. Resolves with the number of files. */
-export async function pruneArchives(target: BackupTarget, backups: readonly Manifest[], before: Span): Promise<number> {
+export async function pruneArchives(
+  target: BackupTarget,
+  backups: readonly Manifest[],
+  before: Span,
+  signal?: AbortSignal,
+): Promise<number> {
   const archives = await listArchives(target);
   let count = 0;
   for (const archive of archives) {
@@ -112,6 +117,7 @@ export async function pruneArchives(target: BackupTarget, backups: readonly Mani
     // file is deleted first.
     files.sort((a, b) => a.after - b.after || Number(b.isLast) - Number(a.isLast));
     for (const { name } of files.filter((file) => file.upTo <= upTo)) {
+      signal?.throwIfAborted();
       await target.remove(folder, name);
       count++;
     }

@@ -1,8 +1,6 @@
 /** The connection over which a backup is read. */
 import { Redis, type RedisOptions } from 'ioredis';
-import { silentLogger } from '../base/log.ts';
-import { Unavailable } from '../base/retry.ts';
-import { createNodePlatform } from '../node/platform/platform-node.ts';
+import { type RetryContext, Unavailable } from '../base/retry.ts';
 import type { Source } from './source.ts';
 
 const RECONNECT_MS = 500;
@@ -10,7 +8,11 @@ const RECONNECT_MS = 500;
 const SILENCE_MS_MAX = 30_000;
 
 /** Rejects at once if the server cannot be reached. A connection that breaks later is reopened. */
-export async function withSource<T>(server: RedisOptions, use: (source: Source) => Promise<T>): Promise<T> {
+export async function withSource<T>(
+  server: RedisOptions,
+  context: RetryContext,
+  use: (source: Source) => Promise<T>,
+): Promise<T> {
   const redis = new Redis({
     ...server,
     protocol: 2,
@@ -37,8 +39,7 @@ export async function withSource<T>(server: RedisOptions, use: (source: Source) 
       failures.last ??= String(error);
     });
     if (failures.last !== undefined) throw new Error(`cannot connect to the server: ${failures.last}`);
-    const { clock, timers } = createNodePlatform(silentLogger);
-    return await use({ clock, timers, call });
+    return await use({ ...context, call });
   } finally {
     redis.disconnect();
   }

@@ -7,9 +7,12 @@ import { FileTooLong, type BackupTarget } from './target.ts';
 
 export class DirectoryTarget implements BackupTarget {
   readonly name: string;
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(path: string) {
+  /** `signal` stops only reads, so that an interrupted backup can still delete its files. */
+  constructor(path: string, signal?: AbortSignal) {
     this.name = path;
+    this.#signal = signal;
   }
 
   folders(): Promise<readonly string[]> {
@@ -21,12 +24,13 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   async read(folder: string, file: string, bytesMax: number): Promise<Buffer | null> {
+    this.#signal?.throwIfAborted();
     const path = join(this.name, folder, file);
     try {
       if ((await stat(path)).size > bytesMax) throw new FileTooLong(folder, file, bytesMax);
       return await readFile(path);
     } catch (error) {
-      if (hasCode(error, 'ENOENT')) return null;
+      if (codeOf(error) === 'ENOENT') return null;
       throw error;
     }
   }
@@ -41,11 +45,7 @@ export class DirectoryTarget implements BackupTarget {
     try {
       await rmdir(join(this.name, folder));
     } catch (error) {
-      if (!hasCode(error, 'ENOTEMPTY', 'EEXIST', 'ENOENT')) throw error;
+      if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(String(codeOf(error)))) throw error;
     }
   }
-}
-
-function hasCode(error: unknown, ...codes: readonly unknown[]): boolean {
-  return codes.includes(codeOf(error));
 }

@@ -11,7 +11,7 @@ export async function openTarget(
   context: RetryContext,
 ): Promise<BackupTarget> {
   const s3 = s3OptionsOf(name, options, environment);
-  if (s3 === null) return new DirectoryTarget(name);
+  if (s3 === null) return new DirectoryTarget(name, context.signal);
   const { S3Target } = await import('./s3-target.ts');
   return new S3Target(s3, context);
 }

@@ -19,6 +19,7 @@ import { EntryTotals } from './entry-totals.ts';
 export interface RestoreOptions extends NewDirectory {
   /** The number of values that each sequence skips, and that each lock skips at least. */
   readonly advance: number;
+  readonly signal?: AbortSignal;
 }
 
 /** Resolves with the number of keys. */
@@ -30,11 +31,8 @@ export async function restorePointInTime(target: BackupTarget, plan: Plan, optio
   }
   const scratch = await mkdtemp(join(tmpdir(), 'kahuna-restore-'));
   try {
-    return await restoreEntries(
-      await openPointInTime(target, plan, new NewestChanges(new DirectoryTarget(scratch))),
-      plan,
-      options,
-    );
+    const newest = new NewestChanges(new DirectoryTarget(scratch, options.signal));
+    return await restoreEntries(await openPointInTime(target, plan, newest), plan, options);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }

@@ -530,6 +530,18 @@ describe('the archive of a running cluster', () => {
     assert.equal((await listArchives(target)).length, 1);
   });
 
+  it('is pruned no further after Ctrl-C', async () => {
+    const { target, add, backup } = await counted(2);
+    const { timestamp } = await backup();
+    await add();
+    const [stop, { size }] = [new AbortController(), target.stored];
+    const interrupted: MemoryTarget = Object.create(target);
+    interrupted.remove = (...args) => target.remove(...args).then(() => stop.abort());
+    const backups = await completeBackups(target);
+    await assert.rejects(pruneArchives(interrupted, backups, only(timestamp), stop.signal), /aborted/);
+    assert.equal(target.stored.size, size - 1);
+  });
+
   it('is read only by valid requests of users who may read all keys', async () => {
     const { cluster, call } = await open({ values: { 'version-retention': 600_000 } });
     const after = await call('KAHUNA.BACKUP', 'MOMENT');

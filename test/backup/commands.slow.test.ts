@@ -100,6 +100,7 @@ describe('kahuna-cli backup and restore', () => {
   let root = '';
   let source: Redis;
   let paths = 0;
+  let interruption: AbortController;
   const newPath = () => join(root, String(paths++));
 
   async function serve(dir: string, partitions = 1): Promise<Redis> {
@@ -135,7 +136,11 @@ describe('kahuna-cli backup and restore', () => {
       .exitOverride()
       .configureOutput({ writeOut: (text) => (out += text), writeErr: () => undefined });
     const server = { host: '127.0.0.1', port: source.options.port, username: 'backup', password: 'secret' };
-    addBackupCommands(program, async () => ({ server, signal: new AbortController().signal }));
+    addBackupCommands(
+      program,
+      async () => server,
+      () => interruption.signal,
+    );
     await program.parseAsync([...args, '--json'], { from: 'user' });
     return JSON.parse(out.trimEnd().split('\n').at(-1)!);
   }
@@ -151,6 +156,9 @@ describe('kahuna-cli backup and restore', () => {
     root = await mkdtemp(join(tmpdir(), 'kahuna-backup-'));
     source = await serve(newPath(), 3);
     await fill(source);
+  });
+  beforeEach(() => {
+    interruption = new AbortController();
   });
   after(async () => {
     for (const close of closers) await close();
@@ -371,6 +379,21 @@ describe('kahuna-cli backup and restore', () => {
       /restore/,
     );
   });
+
+  for (const [name, wordsFor] of Object.entries({
+    list: (target: string) => ['backup', 'list', target],
+    verify: (target: string) => ['backup', 'verify', target],
+    prune: (target: string) => ['backup', 'prune', target, '--before', '1 second ago'],
+    restore: (target: string) => ['restore', target, newPath()],
+  })) {
+    it(`stop at Ctrl-C: ${name}`, async () => {
+      const target = newPath();
+      await cp(ARCHIVE_1, target, { recursive: true });
+      const running = cli(...wordsFor(target));
+      interruption.abort();
+      await assert.rejects(running, /aborted/);
+    });
+  }
 
   it('list incomplete backups, and delete no base and nothing that is no backup', async () => {
     const { target, full, later } = await copyOfFormat1();

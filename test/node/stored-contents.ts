@@ -44,10 +44,11 @@ export async function openRestored(folder: URL, madeAtMs: number, source: 'backu
   const program = new Command()
     .exitOverride()
     .configureOutput({ writeOut: () => undefined, writeErr: () => undefined });
-  addBackupCommands(program, async () => ({
-    server: { host: '127.0.0.1', port: 0 },
-    signal: new AbortController().signal,
-  }));
+  addBackupCommands(
+    program,
+    async () => ({ host: '127.0.0.1', port: 0 }),
+    () => new AbortController().signal,
+  );
   const { now } = Date;
   const ageMs = now() - madeAtMs;
   Date.now = () => now() - ageMs;

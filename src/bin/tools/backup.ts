@@ -1,6 +1,7 @@
 /** The arguments of `kahuna-cli backup …` and `kahuna-cli restore`. The code behind them is loaded when one runs. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ArchiveFlags, CreateFlags, Invocation, RestoreFlags, Session } from '../../backup/actions.ts';
+import type { RedisOptions } from 'ioredis';
+import type { ArchiveFlags, CreateFlags, Invocation, RestoreFlags } from '../../backup/actions.ts';
 import type { Span } from '../../backup/archives.ts';
 import { timestampFromMs } from '../../base/hlc.ts';
 import { InvalidValue, integer, memory, showDuration, type ValueKind } from '../../config/kinds.ts';
@@ -17,7 +18,11 @@ const DURATION_MS_MAX = 14 * 86_400_000;
 const actions = () => import('../../backup/actions.ts');
 
 /** Returns the parent command `backup`. */
-export function addBackupCommands(program: Command, session: () => Promise<Session>): Command {
+export function addBackupCommands(
+  program: Command,
+  server: () => Promise<RedisOptions>,
+  signal: () => AbortSignal,
+): Command {
   const backup = program
     .command('backup')
     .description('make, list, verify and delete backups, and archive the changes between them');
@@ -32,7 +37,7 @@ export function addBackupCommands(program: Command, session: () => Promise<Sessi
       readSpan,
     );
   create.action(async (target: string, flags: CreateFlags) => {
-    await (await actions()).create(invocation(create, target), await session(), flags);
+    await (await actions()).create(invocation(create, target, signal()), await server(), flags);
   });
 
   const archive = withTarget(backup.command('archive'))
@@ -47,35 +52,35 @@ export function addBackupCommands(program: Command, session: () => Promise<Sessi
     .addOption(rateOption())
     .option('--once', 'store the changes up to now, and exit');
   archive.action(async (target: string, flags: ArchiveFlags) => {
-    await (await actions()).archive(invocation(archive, target), await session(), flags);
+    await (await actions()).archive(invocation(archive, target, signal()), await server(), flags);
   });
 
   const list = withTarget(backup.command('list')).description(
     'show the backups in a target, and the time ranges that it can restore',
   );
   list.action(async (target: string) => {
-    await (await actions()).list(invocation(list, target));
+    await (await actions()).list(invocation(list, target, signal()));
   });
 
   const verify = withTarget(backup.command('verify'))
     .description('read a backup and its bases, and check all checksums')
     .argument('[id]', 'default: the newest complete backup, and the whole archive');
   verify.action(async (target: string, id: string | undefined) => {
-    await (await actions()).verify(invocation(verify, target), id);
+    await (await actions()).verify(invocation(verify, target, signal()), id);
   });
 
   const remove = withTarget(backup.command('delete'))
     .description('delete a backup that is not the base of another')
     .argument('<id>', 'as "backup list" shows it');
   remove.action(async (target: string, id: string) => {
-    await (await actions()).remove(invocation(remove, target), id);
+    await (await actions()).remove(invocation(remove, target, signal()), id);
   });
 
   const prune = withTarget(backup.command('prune'))
     .description('delete old segments of the archive')
     .requiredOption('--before <time>', 'every point in time from this one on stays restorable', readSpan);
   prune.action(async (target: string, { before }: { readonly before: Span }) => {
-    await (await actions()).prune(invocation(prune, target), before);
+    await (await actions()).prune(invocation(prune, target, signal()), before);
   });
 
   const restore = withTarget(program.command('restore'))
@@ -94,7 +99,7 @@ export function addBackupCommands(program: Command, session: () => Promise<Sessi
     0,
   );
   restore.action(async (target: string, directory: string, flags: RestoreFlags) => {
-    await (await actions()).restore(invocation(restore, target), directory, flags);
+    await (await actions()).restore(invocation(restore, target, signal()), directory, flags);
   });
   return backup;
 }
@@ -131,11 +136,12 @@ function durationOption(flags: string, help: string, ms: { readonly min: number;
   return new Option(flags, help).argParser(read).default(ms.default, showDuration(ms.default));
 }
 
-function invocation(command: Command, target: string): Invocation {
+function invocation(command: Command, target: string, signal: AbortSignal): Invocation {
   const options = command.optsWithGlobals<Invocation['options'] & { readonly json?: boolean }>();
   return {
     target,
     options,
+    signal,
     print: (text, facts) =>
       command.configureOutput().writeOut?.(`${options.json === true ? JSON.stringify(facts) : text}\n`),
     warn: (text) => command.configureOutput().writeErr?.(`${text}\n`),

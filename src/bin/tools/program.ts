@@ -31,10 +31,7 @@ export function createProgram(context: ToolContext): Command {
   addWatchCommand(program, context);
   addTransactionCommand(program, context);
   addMigrateCommands(program, context.reachServer);
-  const backup = addBackupCommands(program, async () => ({
-    server: await context.reachServer(),
-    signal: context.host.signal(),
-  }));
+  const backup = addBackupCommands(program, context.reachServer, () => context.host.signal());
   addNodeBackupCommands(backup, context);
   addRecoverCommand(program, context);
   addCompletionCommand(program, context);
