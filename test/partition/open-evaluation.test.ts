@@ -6,7 +6,7 @@ import { strict as assert } from 'node:assert';
 import { mustExist } from '../../src/base/assert.ts';
 import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
-import { LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
+import { LEDGER_AGE_MAX_MS, LONG_WRITE_BYTES } from '../../src/partition/limits.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { specOf, TestLeader } from './leader.ts';
@@ -158,6 +158,20 @@ describe('an evaluation that spans ticks', () => {
     }
     await turn(leader);
     assert.deepEqual(leader.answers, ['exec: *3 +OK :1 +OK', 'get: $1 1']);
+  });
+
+  it('does not cause a repeated write to be applied twice, although it outlasts the answers in the log', async () => {
+    const leader = await pausing();
+    leader.submit('first', ['INCR', 'k'], { counter: 50 });
+    await turn(leader);
+    leader.submitTransaction('exec', EXEC);
+    leader.submit('again', ['INCR', 'k'], { counter: 50, isRetry: true });
+    leader.graceUntilMs = 2 * LEDGER_AGE_MAX_MS;
+    leader.pass(LEDGER_AGE_MAX_MS + 1);
+    leader.fillLedger = () => undefined;
+    await turn(leader);
+    assert.deepEqual(leader.answers.toSorted(), ['again: :1', 'exec: *3 +OK :1 +OK', 'first: :1']);
+    assert.equal(await leader.ask('GET', 'k'), '$1 1');
   });
 
   it('begins again when something had to be loaded', async () => {

@@ -72,19 +72,24 @@ export class RequestRunner {
   // New requests
 
   submit(job: Job): void {
-    const { evaluator, waitTable } = this.#parts;
+    const { evaluator } = this.#parts;
     assert(!evaluator.isOver, 'a leader state that has ended takes no requests');
     assert(job.state === 'outside', 'a job is submitted only while no leader has it');
     if (evaluator.isOpen && this.#answerMeanwhile(job)) return;
     this.runReady();
     if (this.#isOver()) job.owner.retry(job);
-    else if (!this.#ordered.hold(job)) {
-      if (this.#isBusy()) waitTable.defer(job, this.#isUrgent(job));
-      else this.#start(job);
-    }
+    else this.#admit(job);
     // The sender's confirmation of our leadership counts only on arrival. A later evaluation needs a ReadIndex round.
     job.supporter = 0;
     this.runReady();
+  }
+
+  #admit(job: Job): void {
+    job.enter('running');
+    // A wait, such as for a long script, may outlast the time for which the log keeps answers.
+    if ((job.isRetry && this.answerRecorded(job)) || this.#ordered.hold(job)) return;
+    if (this.#isBusy()) this.#parts.waitTable.defer(job, this.#isUrgent(job));
+    else this.#start(job);
   }
 
   /**
@@ -129,7 +134,6 @@ export class RequestRunner {
   /** Starts a job that this leader has not evaluated yet. */
   #start(job: Job): void {
     const { waitTable, waits, scheduler } = this.#parts;
-    job.enter('running');
     // The job of a local request is submitted again for each attempt.
     job.mayBeRepeated = false;
     if (waitTable.hasEarlier(job)) {
@@ -144,6 +148,7 @@ export class RequestRunner {
       waitTable.refuse(job, PIPELINE_STOPPED);
       return;
     }
+    // A transaction may have committed an earlier attempt since the job arrived.
     if (job.isRetry && this.answerRecorded(job)) return;
     if (job.call !== null && job.call.argv.length < job.call.command.mayRunLongFrom) {
       this.#evaluate(job);
@@ -207,17 +212,14 @@ export class RequestRunner {
   };
 
   #takeUp(job: Job): void {
-    if (job.isCancelled) this.#parts.waitTable.cancel(job);
-    else if (job.state === 'released' && this.#parts.scheduler.isOutOfTime) {
-      // A pipeline that has waited for its first request must not run in one piece.
-      job.enter('running');
-      this.#parts.waitTable.defer(job, this.#parts.renewals.isUrgent(job));
-    } else if (job.state === 'deferred' || job.state === 'released') {
-      if (!this.#parts.waitTable.dropIfLate(job)) this.#start(job);
-    } else {
-      job.enter('running');
-      this.#evaluate(job);
-    }
+    const { waitTable, scheduler, renewals } = this.#parts;
+    if (job.isCancelled) return waitTable.cancel(job);
+    const { state } = job;
+    job.enter('running');
+    // A pipeline that has waited for its first request must not run in one piece.
+    if (state === 'released' && scheduler.isOutOfTime) waitTable.defer(job, renewals.isUrgent(job));
+    else if (state !== 'deferred' && state !== 'released') this.#evaluate(job);
+    else if (!waitTable.dropIfLate(job)) this.#start(job);
   }
 
   /**
