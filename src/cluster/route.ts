@@ -107,7 +107,7 @@ export class Route {
   submittedCount = 0;
   /** The same for those that other nodes have sent here. */
   receivedCount = 0;
-  /** Requests that wait for a leader, in order of submission. */
+  /** Requests that wait for a leader, in any order. */
   held: EntryJob[] = [];
   /** Requests that were sent to another node and are not answered, by their count. */
   readonly inflight = new NumberMap<EntryJob>();
@@ -124,9 +124,12 @@ export class Route {
 
   hold(job: EntryJob, nowMs: number): void {
     job.heldSinceMs = nowMs;
-    const last = this.held.at(-1);
     this.held.push(job);
-    if (last !== undefined && last.counter > job.counter) this.held.sort((a, b) => a.counter - b.counter);
+  }
+
+  /** Removes the requests that wait for a leader, and returns them in order of submission. */
+  takeHeld(): readonly EntryJob[] {
+    return this.held.splice(0).sort((a, b) => a.counter - b.counter);
   }
 
   /** All requests that were sent (to `node`, if given) and not answered wait again. They may have been applied. */

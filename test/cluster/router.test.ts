@@ -175,6 +175,20 @@ function told(reply: Reply): string {
   return reply instanceof ErrorReply ? reply.text.split(' ', 1).join() : JSON.stringify(reply);
 }
 
+/** Counts how often a field of the jobs is read. */
+function countReads(jobs: readonly EntryJob[], field: keyof EntryJob): () => number {
+  let count = 0;
+  for (const job of jobs) {
+    const value = job[field];
+    const get = (): unknown => {
+      count++;
+      return value;
+    };
+    Object.defineProperty(job, field, { get });
+  }
+  return () => count;
+}
+
 describe('router', () => {
   it('gives up a request whose link keeps breaking, unless it waits for a key', () => {
     const world = new World();
@@ -307,6 +321,22 @@ describe('router', () => {
     for (const sent of [second, third, first]) world.answer(sent, { isRepeat: true, term: 1 });
     world.router.leaderServes(GROUP, 3, 2);
     assert.deepEqual(world.taken(), ['1→3 again', '2→3 again', '3→3 again']);
+  });
+
+  it('recalls many requests behind a later one in linear time', () => {
+    const world = new World();
+    world.router.leaderServes(GROUP, 2, 1);
+    for (let i = 0; i < 500; i++) world.submit('INCR');
+    const sent = world.sent.splice(0);
+    const jobs = sent.map(({ job }) => job);
+    world.answer(sent.at(-1), { isRepeat: true, term: 1 });
+    const reads = countReads(jobs, 'counter');
+    world.router.leaderServes(GROUP, 3, 2);
+    assert.ok(reads() <= 20 * jobs.length, `${reads()} reads`);
+    assert.deepEqual(
+      world.taken(),
+      jobs.map(({ counter }) => `${counter}→3 again`),
+    );
   });
 
   it('takes no word from a former leader about a request that the next one has', () => {

@@ -108,9 +108,7 @@ export class Router implements JobOwner {
         job.isRetry = true;
         this.#hold(job, nowMs);
       }
-      const { held } = route;
-      route.held = [];
-      for (const job of held) this.#hold(job, job.heldSinceMs);
+      for (const job of route.takeHeld()) this.#hold(job, job.heldSinceMs);
     }
     for (const group of merged) this.#host.leaderChanged(group);
   }
@@ -242,11 +240,8 @@ export class Router implements JobOwner {
   }
 
   #drain(route: Route): void {
-    const waiting = route.held;
-    route.held = [];
     const progressMs = this.#host.progress.lastProgressTo(route);
-    for (let i = 0; i < waiting.length; i++) {
-      const job = waiting[i] as EntryJob;
+    for (const job of route.takeHeld()) {
       if (job.isCancelled) continue;
       job.allowForProgress(progressMs);
       const mayLeave = this.#mayLeaveHold(job);

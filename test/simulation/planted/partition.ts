@@ -234,10 +234,9 @@ export const PARTITION_BUGS: readonly PlantedBug[] = [
   {
     name: 'requests that are sent again lose their order',
     plant: () =>
-      method(Route.prototype, 'hold', () => {
-        return function (this: Route, job, nowMs) {
-          job.heldSinceMs = nowMs;
-          this.held.unshift(job);
+      method(Route.prototype, 'takeHeld', () => {
+        return function (this: Route) {
+          return this.held.splice(0).reverse();
         };
       }),
     options: aimed({ ...counting, workloads: ['counter'], faults: ['killLeader', 'transfer'], faultGapMs: 500 }),
