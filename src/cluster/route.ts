@@ -111,6 +111,8 @@ export class Route {
   held: EntryJob[] = [];
   /** Requests that were sent to another node and are not answered, by their count. */
   readonly inflight = new NumberMap<EntryJob>();
+  /** None of them has an earlier deadline (monotonic ms), so that they need not all be checked every few ms. */
+  firstDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(group: GroupId) {
     this.group = group;

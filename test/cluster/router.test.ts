@@ -443,6 +443,19 @@ describe('router', () => {
     assert.deepEqual(world.replies.slice(2), ['silent: UNCERTAIN']);
   });
 
+  it('does not visit the requests under way before one is due, while another partition has no leader', () => {
+    const world = new World(2);
+    // The keys are in partitions 1 and 2.
+    world.router.leaderServes(1, 2, 1);
+    world.submit('INCR');
+    const reads = countReads([world.sent[0].job], 'deadlineMs');
+    world.submit('GET');
+    world.pass(TIMEOUT_MS - 1);
+    assert.deepEqual([world.sent.length, reads()], [1, 0]);
+    world.pass(1);
+    assert.deepEqual(world.replies, ['INCR: UNCERTAIN', 'GET: CLUSTERDOWN']);
+  });
+
   it('repeats no write from before the machine was suspended: the answer to it may be forgotten', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);

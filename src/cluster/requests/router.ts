@@ -213,6 +213,7 @@ export class Router implements JobOwner {
     job.sentTo = route.leader;
     job.sentTerm = route.term;
     route.inflight.set(job.counter, job);
+    route.firstDeadlineMs = Math.min(route.firstDeadlineMs, job.deadlineMs);
     this.#wakeAt(job.deadlineMs);
     return true;
   }
@@ -351,18 +352,15 @@ export class Router implements JobOwner {
         this.#drain(route);
         this.#refuseHeld(route, now);
       }
-      if (route.inflight.size > 0) this.#refuseInflight(route, now);
+      if (route.inflight.size > 0 && this.#inflightDueMs(route) <= now) this.#refuseInflight(route, now);
       if (route.held.length > 0) this.#wakeAt(now + HELD_AGAIN_MS);
-      if (route.inflight.size > 0) {
-        const graceMs = this.#graceUntilMs(route);
-        for (const job of route.inflight.values()) this.#wakeAt(Math.max(job.deadlineMs, graceMs));
-      }
+      if (route.inflight.size > 0) this.#wakeAt(this.#inflightDueMs(route));
     }
     return this.#wakeAtMs;
   }
 
-  #graceUntilMs(route: Route): number {
-    return this.#host.progress.lastProgressTo(route) + this.#host.commandTimeoutMs();
+  #inflightDueMs(route: Route): number {
+    return Math.max(route.firstDeadlineMs, this.#host.progress.lastProgressTo(route) + this.#host.commandTimeoutMs());
   }
 
   #refuseHeld(route: Route, now: number): void {
@@ -386,8 +384,9 @@ export class Router implements JobOwner {
   }
 
   #refuseInflight(route: Route, now: number): void {
-    if (this.#graceUntilMs(route) > now) return;
+    route.firstDeadlineMs = Number.POSITIVE_INFINITY;
     for (const job of route.inflight.values()) {
+      if (job.deadlineMs > now) route.firstDeadlineMs = Math.min(route.firstDeadlineMs, job.deadlineMs);
       if (job.deadlineMs > now || !route.inflight.delete(job.counter)) continue;
       this.#finish(
         job,
