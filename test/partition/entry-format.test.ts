@@ -195,7 +195,6 @@ describe('log entry', () => {
         batch.reset();
         const ledger = new RequestLedger();
         ledger.addAll(answersOf(entry), 17);
-        assert.equal(ledger.size, kept.answers.length);
         for (const one of kept.answers) {
           const known = ledger.find(one);
           assert.deepEqual([known?.index, [...(known?.reply ?? [])]], [17, [...one.reply]]);

@@ -6,7 +6,6 @@
  * A node may lag behind, so a node that lacks a script asks the leader of the group before it reports an error.
  */
 import { createHash } from 'node:crypto';
-import { assert } from '../../base/assert.ts';
 import type { LogIndex, Timestamp } from '../../base/ids.ts';
 import { defineCommand } from '../../commands/framework/define.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
@@ -15,17 +14,15 @@ import { callsOf, type Job } from '../../partition/evaluate/job.ts';
 import type { PartitionState } from '../../partition/records/partition-state.ts';
 import type { LoadedKey, RecordReader } from '../../partition/records/record-reader.ts';
 import { ErrorReply, OK, type Reply, ReplyError } from '../../resp/reply.ts';
-import { PagedString, toBytes } from '../../values/string.ts';
-import type { StringValue, Value } from '../../values/value.ts';
 import type { ScriptCatalog, ScriptCatalogReport } from '../api.ts';
 import { mustItems } from '../internal-replies.ts';
-import type { TextGroup } from './shared-text.ts';
+import { bytesOf, type TextGroup } from './shared-text.ts';
 
 const SCRIPTS_FULL = new ErrorReply(
   'OOM the cluster has reached its limit of stored scripts; SCRIPT FLUSH removes them',
 );
 
-/** Maximum number of scripts in the cluster, and maximum size of one, in bytes. */
+/** Maximum number of scripts in the cluster. */
 const SCRIPTS_MAX = 100_000;
 /** Maximum number of scripts in a node's memory, and their total size in bytes; others are read from disk. */
 const CACHED_BODIES_MAX = 1_000;
@@ -65,7 +62,7 @@ export const scriptSpecs = {
       const found: Reply[] = [];
       while (args.remaining > 0) {
         const key = view.find(NAMESPACE, args.text());
-        found.push(key === undefined ? null : toBytes(asString(key.value)));
+        found.push(key === undefined ? null : bytesOf(key.value));
       }
       return found;
     },
@@ -81,11 +78,6 @@ export const scriptSpecs = {
     },
   }),
 } satisfies Record<string, DataCommand>;
-
-function asString(value: Value): StringValue {
-  assert(typeof value === 'string' || value instanceof PagedString, 'the metadata group holds strings');
-  return value;
-}
 
 /** The metadata group, as the catalogue uses it. */
 export interface MetadataGroup extends Omit<TextGroup, 'timers'> {
@@ -138,7 +130,7 @@ export class ReplicatedScripts implements ScriptCatalog {
     if (known !== undefined) return known;
     const stored = this.#read(sha);
     if (stored === undefined || stored.value === null || stored.timestamp <= this.#appliedFlush()) return undefined;
-    return this.#remember(sha, Buffer.from(toBytes(asString(stored.value))));
+    return this.#remember(sha, bytesOf(stored.value));
   }
 
   /**

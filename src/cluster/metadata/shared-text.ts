@@ -94,8 +94,8 @@ export const generationSpecs = textSpecs('generation');
 /** See rebalancing/key-relations.ts. */
 export const relationSpecs = textSpecs('relations');
 
-function bytesOf(value: Value | null | undefined): Buffer {
-  assert(value !== undefined && value !== null && isStringValue(value), 'a piece of a shared text is missing');
+export function bytesOf(value: Value | null | undefined): Buffer {
+  assert(value !== undefined && value !== null && isStringValue(value), 'a string of the metadata group is missing');
   return toBytes(value);
 }
 

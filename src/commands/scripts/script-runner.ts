@@ -405,11 +405,7 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
   /** Drops log lines and calls of a run that is evaluated again, since it repeats them. */
   #endRun(isKept: boolean): void {
     this.#options.calls?.endRun(isKept);
-    if (isKept) this.#handOnLines();
-  }
-
-  #handOnLines(): void {
-    for (const { level, message } of this.#lines) this.#options.log?.(level, message);
+    if (isKept) for (const { level, message } of this.#lines) this.#options.log?.(level, message);
   }
 
   randomSeed(): number {

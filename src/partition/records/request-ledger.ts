@@ -40,10 +40,6 @@ export class RequestLedger {
   #lastEpoch = -1;
   #lastCounters = new Map<number, number>();
 
-  get size(): number {
-    return this.#offsets.length;
-  }
-
   /** Adds the answers without copying them, so their bytes must not change. */
   addAll({ count, bytes }: AnswerRun, index: LogIndex): void {
     for (let left = count, offset = 0; left > 0; left--) {
