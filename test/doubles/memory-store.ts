@@ -478,6 +478,8 @@ export class MemoryDevice {
 }
 
 class MemoryStore implements KeyValueStore {
+  /** So frequent that even the snapshots of small tests are padded. */
+  readonly tablePadding = { intervalBytes: 256, createValue: () => Buffer.from('padding') };
   readonly map: SortedMap;
   readonly #device: MemoryDevice;
   hasFailed = false;

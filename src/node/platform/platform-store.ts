@@ -52,6 +52,7 @@ import { LevelZero } from '../leveldb/level-zero.ts';
 import { readQueue } from '../leveldb/read-queue.ts';
 import { ReaderThreads } from '../leveldb/reader-threads.ts';
 import { inspect, repairOnce } from '../leveldb/repair.ts';
+import { TABLE_PADDING } from '../leveldb/table-padding.ts';
 import { LevelIterator, LevelSnapshot } from '../leveldb/views.ts';
 import { WriteBehind } from '../leveldb/write-behind.ts';
 import { WriteGate } from '../leveldb/write-gate.ts';
@@ -142,6 +143,7 @@ type Written = (bytes: number, filter: KeyFilter | null) => void;
 type SizedOptions = PlatformStoreOptions & { readonly cacheBytes: number; readonly writeBufferBytes: number };
 
 class LevelStore implements KeyValueStore {
+  readonly tablePadding = TABLE_PADDING;
   readonly #database: Database;
   readonly #gate = new WriteGate();
   readonly #writeBehind = new WriteBehind(() => this.#syncWriteAhead());

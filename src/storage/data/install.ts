@@ -9,6 +9,9 @@
  * crash there is either the whole old state, or the mark. When the store is opened, marked ranges are emptied. After an
  * interrupted install, the group reports index 0 and keeps its mark until the next install, removal, or replay from the
  * first entry on. An interrupted removal is completed. A partial state is never served.
+ *
+ * The padding that the store asks for (node/leveldb/table-padding.ts) exists only while the mark does. It has the key of
+ * an older version, which the index builder skips. The collector of versions does not run during an install.
  */
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -20,7 +23,7 @@ import type { ListedChange } from './change-pieces.ts';
 import type { Garbage } from './collector/garbage.ts';
 import type { History } from './history.ts';
 import type { NodeIndexes } from './indexes/node-indexes.ts';
-import { encodeVersionKey, isHistoryStart, isVersioned, isWithin, recordKeyLength } from './keys.ts';
+import { encodePaddingKey, encodeVersionKey, isHistoryStart, isVersioned, isWithin, recordKeyLength } from './keys.ts';
 import type { KeyValueStore, StoreBatch } from './key-value-store.ts';
 import {
   EMPTY_GROUP,
@@ -57,6 +60,8 @@ interface Install {
   readonly keepsVersions: boolean;
   /** Of the records so far. */
   timestampMax: Timestamp;
+  /** The keys of the padding so far, and the bytes of the records since the last one. */
+  readonly padding: { readonly keys: Uint8Array[]; bytesSince: number };
 }
 
 /** True if the store was opened with an interrupted install of this group. */
@@ -80,7 +85,9 @@ export class Replacements {
     const state = await this.#begin(group, { isInstall: true, ranges });
     state.index = 0;
     state.suspectUpTo = 0;
-    const install = { group, state, ranges, floor, keepsVersions: this.#parts.history.mode === 'on', timestampMax: 0 };
+    const keepsVersions = this.#parts.history.mode === 'on';
+    const padding = { keys: [], bytesSince: 0 };
+    const install = { group, state, ranges, floor, keepsVersions, timestampMax: 0, padding };
     let phase: 'open' | 'busy' | 'ended' = 'open';
     const step = async (then: 'open' | 'ended', work: () => Promise<void>): Promise<void> => {
       assert(phase === 'open', `the install is ${phase}`);
@@ -133,9 +140,9 @@ export class Replacements {
 
   async write(install: Install, records: readonly RawRecord[]): Promise<void> {
     const batch = this.#parts.store.batch();
-    let count = 0;
-    for (const record of records) if (addRecord(batch, record, install)) count++;
-    if (count === 0) return;
+    const added = records.filter((record) => addRecord(batch, record, install));
+    if (added.length === 0) return;
+    this.#pad(batch, added, install);
     if (install.keepsVersions) this.#parts.changeIndex.add(batch, readableChanges(records, install.floor));
     const created = records
       .filter(({ key }) => recordKeyLength(key) === key.length)
@@ -145,10 +152,30 @@ export class Replacements {
     indexed?.();
   }
 
+  #pad(batch: StoreBatch, records: readonly RawRecord[], { padding }: Install): void {
+    const { tablePadding } = this.#parts.store;
+    if (tablePadding === undefined) return;
+    for (const { key, sealed } of records) {
+      padding.bytesSince += key.length + sealed.length;
+      if (padding.bytesSince < tablePadding.intervalBytes) continue;
+      const paddingKey = encodePaddingKey(key);
+      batch.put(paddingKey, tablePadding.createValue());
+      padding.keys.push(paddingKey);
+      padding.bytesSince = 0;
+    }
+  }
+
   /** Makes the records durable, and then marks the group as valid. */
-  async finish({ group, state, floor, keepsVersions, timestampMax }: Install, applied: AppliedState): Promise<void> {
+  async finish(install: Install, applied: AppliedState): Promise<void> {
+    const { group, state, floor, keepsVersions, timestampMax, padding } = install;
     const { store, history, groups, writer, sync } = this.#parts;
     assert(applied.index > 0, 'a snapshot covers at least one entry');
+    if (padding.keys.length > 0) {
+      const deletions = store.batch();
+      // Padding counts as absent, because its size would distort the estimate for other deleted records.
+      for (const key of padding.keys) deletions.delete(key, true);
+      await writer.writeAsync(deletions);
+    }
     await sync();
     state.installedIndex = applied.index;
     state.timestampMax = timestampMax;

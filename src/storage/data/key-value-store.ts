@@ -19,6 +19,8 @@ export interface KeyValueStore {
   readonly hasSlowReads: boolean;
   /** The bytes a second that may be written now without a risk of a long stall; usually Infinity. */
   readonly writeRateMax: number;
+  /** Absent in a store that has no tables. */
+  readonly tablePadding?: TablePadding | undefined;
   batch(): StoreBatch;
   /**
    * A view of a range for several reads. For a single walk over a range, `iterator` is cheaper. At least `concurrency`
@@ -45,6 +47,12 @@ export interface KeyValueStore {
   countBytes?(range: StoreRange, bytesMax: number): Promise<number>;
   /** Call this only after all writes have completed. Closes open iterators and snapshots. */
   close(): Promise<void>;
+}
+
+/** The store takes a long run of sorted records faster if this value follows each `intervalBytes` of them. */
+export interface TablePadding {
+  readonly intervalBytes: number;
+  createValue(): Uint8Array;
 }
 
 /** Operations are copied when they are added, so the caller may reuse its buffers at once. */

@@ -264,6 +264,11 @@ export function isHistoryStart(version: Timestamp): boolean {
   return version === HISTORY_START;
 }
 
+/** Stored key of the padding that follows a record during an installation (install.ts). No commit has its version. */
+export function encodePaddingKey(stored: Uint8Array): Uint8Array {
+  return encodeVersionKey(stored.subarray(0, recordKeyLength(stored)), HISTORY_START - 1);
+}
+
 /** Commit timestamp in the key of an older version whose record key takes `recordLength` bytes. */
 export function versionOf(stored: Uint8Array, recordLength: number): Timestamp {
   const high = U32_MAX - readU32(stored, recordLength);

@@ -16,6 +16,7 @@ import type {
   StoreIteratorOptions,
   StoreRange,
   StoreSnapshot,
+  TablePadding,
 } from '../data/key-value-store.ts';
 import { isKeyRecord, METADATA_SLOT, slotOfRecord } from '../data/keys.ts';
 import { Compactor, type CompactorOptions, regionOf } from './compactor.ts';
@@ -34,6 +35,7 @@ interface ReclaimingOptions extends CompactorOptions {
 }
 
 export class ReclaimingStore implements KeyValueStore {
+  readonly tablePadding: TablePadding | undefined;
   readonly #options: ReclaimingOptions;
   readonly #store: KeyValueStore;
   readonly #compactor: Compactor;
@@ -42,6 +44,7 @@ export class ReclaimingStore implements KeyValueStore {
   constructor(options: ReclaimingOptions) {
     this.#options = options;
     this.#store = options.store;
+    this.tablePadding = options.store.tablePadding;
     this.#compactor = new Compactor(options);
   }
 

@@ -92,7 +92,8 @@ describe('data store: installs', () => {
         };
         const isDone = await crashAfter(steps, kind, install, async (data, scheduler) => {
           const snapshot = data.snapshot();
-          const found = await scheduler.until(contents(snapshot, OLD_RANGE));
+          // Padding that was left behind would show as a version.
+          const found = await scheduler.until(contents(snapshot, OLD_RANGE, { withVersions: true }));
           snapshot.release();
           const state = data.recovered.get(1);
           assert.ok(state !== undefined, `step ${steps}`);
