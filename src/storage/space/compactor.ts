@@ -59,6 +59,8 @@ const STEP_BYTES_MAX = 64 * MB;
 /** Number of leading key bytes that are used to find the middle of a range. */
 const HALVED_KEY_BYTES = 48;
 const SAMPLE_RECORDS = 256;
+/** The least time between two counts of the live records. Frequent scans would make LevelDB compact by itself. */
+const RECOUNT_MS = 10_000;
 /** Sizes in files are accurate only to within a few blocks. */
 const SIZE_ERROR_BYTES = 8 * KB;
 /**
@@ -95,8 +97,9 @@ export class Compactor {
   #isDeleting = false;
   #writtenBytes = 0;
   #writtenBeforeRoundBytes = 0;
-  /** The live records did not fit into this space. Counting them again and again would make LevelDB compact by itself. */
-  #refusedRoomBytes = 0;
+  #lastDeletedMs = -Infinity;
+  /** The last count of the live records, if they did not fit. */
+  #refusal: { readonly roomBytes: number; readonly atMs: number } | null = null;
   #followUps = 0;
   #lastRoundMs: number;
   #timer: TimerHandle | null = null;
@@ -142,6 +145,7 @@ export class Compactor {
     // The tombstones make LevelDB compact the range on its own, while most of its records are still live.
     space.beforeCompaction(sizes.reduce((sum, bytes) => sum + bytes, 0));
     await store.clear(range);
+    this.#refusal = null;
     for (const [region, bytes] of sizes.entries()) this.#note(region, bytes);
     if (!space.isTight || !sizes.some((bytes) => bytes > 0) || !(await this.#compact(range, false))) return;
     for (const [region, bytes] of sizes.entries()) this.#note(region, -bytes);
@@ -156,7 +160,6 @@ export class Compactor {
   }
 
   #note(region: number, bytes: number): void {
-    this.#refusedRoomBytes = 0;
     this.#deletedBytes[region] = Math.max(0, (this.#deletedBytes[region] ?? 0) + bytes);
   }
 
@@ -168,24 +171,36 @@ export class Compactor {
 
   /**
    * A compaction may rewrite any of the live records, because the newest files span all keys. Tables are compressed and
-   * the deleted bytes are not, so their difference is too low. If the whole tables do not fit, the records are counted.
+   * the deleted bytes are not, so their difference underestimates the live records. If the whole tables do not fit, the
+   * records are therefore counted.
    */
   async #mayCompact(): Promise<boolean> {
-    const { store, space } = this.#options;
+    const { space, platform } = this.#options;
     const tableBytes = await this.#sizeOf(allRecords());
-    if (!this.#isClosed && space.mayCompact(tableBytes)) return true;
+    if (this.#isClosed) return false;
+    if (space.mayCompact(tableBytes)) return true;
     const roomBytes = space.freeBytes + space.ballastBytes;
-    if (this.#isClosed || roomBytes <= Math.max(tableBytes - this.#deletedTotal(), this.#refusedRoomBytes))
-      return false;
-    this.#refusedRoomBytes = roomBytes;
+    const atMs = platform.clock.monotonicMs();
+    if (roomBytes <= tableBytes - this.#deletedTotal() || this.#isStillRefused(roomBytes, atMs)) return false;
+    const fits = await this.#fitLiveRecords(roomBytes);
+    this.#refusal = fits ? null : { roomBytes, atMs };
+    return fits;
+  }
+
+  #isStillRefused(roomBytes: number, nowMs: number): boolean {
+    if (this.#refusal === null || roomBytes > this.#refusal.roomBytes) return false;
+    const { atMs } = this.#refusal;
+    // Deletions are reported before they are written, so a count may have missed those just before it.
+    return nowMs < atMs + RECOUNT_MS || this.#lastDeletedMs < atMs - RECOUNT_MS;
+  }
+
+  async #fitLiveRecords(roomBytes: number): Promise<boolean> {
     let liveBytes = 0;
-    for await (const [key, value] of entriesIn(store, allRecords())) {
+    for await (const [key, value] of entriesIn(this.#options.store, allRecords())) {
       liveBytes += key.length + value.length;
-      if (liveBytes >= roomBytes) return false;
+      if (this.#isClosed || liveBytes >= roomBytes) return false;
     }
-    if (!space.mayCompact(liveBytes)) return false;
-    this.#refusedRoomBytes = 0;
-    return true;
+    return !this.#isClosed && this.#options.space.mayCompact(liveBytes);
   }
 
   #deletedTotal(): number {
@@ -211,6 +226,7 @@ export class Compactor {
     const { clock } = this.#options.platform;
     const isDeleting = this.#isDeleting;
     this.#isDeleting = false;
+    if (isDeleting) this.#lastDeletedMs = clock.monotonicMs();
     const elapsedMs = clock.monotonicMs() - this.#lastRoundMs;
     if (this.#isClosed || elapsedMs < this.#pace().roundMs) return;
     this.#lastRoundMs = clock.monotonicMs();

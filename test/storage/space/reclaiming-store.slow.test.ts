@@ -206,10 +206,17 @@ describe('a reclaiming store', () => {
     Object.assign(space, { level: 'critical', isTight: true, ...room });
     await write(COUNT, (i) => spread(i % 4 === 0 ? COUNT : i), 'delete');
     await passRounds(1);
-    assert.deepEqual(compacted, []);
     iteratorCount = 0;
-    await passRounds(1);
-    assert.equal(iteratorCount, 0, 'the records are not counted again');
+    for (let i = 0; i < 20; i++) {
+      await write(1, () => spread(COUNT), 'delete');
+      await passRounds(0.1);
+    }
+    assert.ok(iteratorCount <= 2, `the records were counted ${iteratorCount} times in 20 s of deletions`);
+    await passRounds(3);
+    iteratorCount = 0;
+    await passRounds(2);
+    assert.equal(iteratorCount, 0, 'the records are not counted again without deletions');
+    assert.deepEqual(compacted, []);
     await write(COUNT - 400, spread, 'delete');
     await until(() => fileBytes() < 2 * MB);
   });
