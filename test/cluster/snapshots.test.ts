@@ -507,6 +507,8 @@ describe('sending a snapshot', () => {
       }
       const { length } = bench.opened;
       assert.ok(isNeeded ? length > 90 : length > 5 && length < 15, `${length} attempts`);
+      // Otherwise it would count towards the majority, and the snapshots of other followers would wait too.
+      if (!isNeeded) assert.ok(bench.snapshotSender.awaitsSnapshot(followers[0]));
     });
   }
 

@@ -97,7 +97,7 @@ function createCatchUpComponents(
     replicas,
     flow,
     leftToSend: (group, to) => snapshotSender.slotsLeft(group, to),
-    awaitsSnapshot: (follower) => snapshotSender.postponed.has(follower),
+    awaitsSnapshot: (follower) => snapshotSender.awaitsSnapshot(follower),
     leftToInstall: (group) => snapshotInstaller.chunksLeft.get(group),
   });
   return { snapshotSender, snapshotInstaller, diskRelief, lags };

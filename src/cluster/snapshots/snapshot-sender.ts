@@ -76,9 +76,9 @@ export interface SnapshotSenderOptions extends Pick<BacklogHost, 'flow' | 'disks
 }
 
 export class SnapshotSender {
-  /** The followers whose large snapshot has not begun yet. */
-  readonly postponed = new WeakSet<FollowerProgress>();
   readonly #options: SnapshotSenderOptions;
+  /** The followers whose large snapshot has not begun yet. */
+  readonly #postponed = new WeakSet<FollowerProgress>();
   /** Keyed like `#sending`: the receivers of the large snapshots whose records are being sent. */
   readonly #transfers = new Map<string, NodeId>();
   /** Their last snapshot was not installed: when the first of these attempts ended, and when the next may begin. */
@@ -107,6 +107,11 @@ export class SnapshotSender {
   /** Undefined unless a snapshot of the group is being sent to that node. */
   slotsLeft(group: GroupId, to: NodeId): number | undefined {
     return this.#slotsLeft.get(nameOf(group, to));
+  }
+
+  /** True if the follower needs a snapshot that waits for its turn, or for the end of a pause. */
+  awaitsSnapshot(follower: FollowerProgress): boolean {
+    return this.#postponed.has(follower) || this.#isPaused(follower);
   }
 
   /** Begins backlogs for the absent members of logs that may soon drop entries. Any replica may lead later. */
@@ -220,9 +225,12 @@ export class SnapshotSender {
   #mustWait(replica: Replica, to: NodeId): boolean {
     const follower = followerOf(replica, to);
     if (follower === undefined) return false;
-    const isPaused = this.#options.platform.clock.monotonicMs() < (this.#retried.get(follower)?.againMs ?? -Infinity);
-    const isQueued = this.postponed.has(follower) && [...this.#transfers.values()].includes(to);
-    return (isPaused || isQueued) && !isNeededForMajority(replica, to, this.#options.peers);
+    const isQueued = this.#postponed.has(follower) && [...this.#transfers.values()].includes(to);
+    return (isQueued || this.#isPaused(follower)) && !isNeededForMajority(replica, to, this.#options.peers);
+  }
+
+  #isPaused(follower: FollowerProgress): boolean {
+    return this.#options.platform.clock.monotonicMs() < (this.#retried.get(follower)?.againMs ?? -Infinity);
   }
 
   /** Sends the snapshot and its backlog. Resolves with whether the snapshot was installed. */
@@ -232,9 +240,9 @@ export class SnapshotSender {
     const follower = followerOf(replica, to);
     const isOpen = !this.#isClosed && this.#options.engine.storageOf(replica).replicas.get(replica.group) === replica;
     if (!isOpen || replica.core.term !== term || follower === undefined) return false;
-    if (isLarge) this.postponed.add(follower);
+    if (isLarge) this.#postponed.add(follower);
     if (this.#mustWait(replica, to)) return false;
-    this.postponed.delete(follower);
+    this.#postponed.delete(follower);
     if (isLarge && !this.#retried.has(follower)) this.#transfers.set(nameOf(replica.group, to), to);
     this.#onBegin.get(follower)?.();
     this.#onBegin.delete(follower);
@@ -335,7 +343,7 @@ export class SnapshotSender {
 
   /**
    * Ends early, with null, if the receiver refuses the snapshot: it may be busy with another one, and is asked again
-   * soon. It also ends with the term, because the receiver refuses the next leader's snapshot while this one runs.
+   * later. It also ends with the term, because the receiver refuses the next leader's snapshot while this one runs.
    */
   async #sendRecords(
     stream: SnapshotStream,

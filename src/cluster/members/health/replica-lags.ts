@@ -103,7 +103,7 @@ export class ReplicaLags {
     for (const follower of core.followers()) {
       const { id, match } = follower;
       const isBehind = match < dueIndex && messenger.isUp(id);
-      const unsent = isBehind && awaitsSnapshot(follower) ? 1 : leftToSend(group, id);
+      const unsent = leftToSend(group, id) ?? (isBehind && awaitsSnapshot(follower) ? 1 : undefined);
       if (unsent !== undefined) yield { group, node: id, phase: 'receiving a snapshot', left: unsent };
       else if (isBehind) yield { group, node: id, phase: 'receiving the log', left: commitIndex - match };
     }
