@@ -85,6 +85,7 @@ async function writePointInTime(
   version: number,
   write: Write,
 ): Promise<number> {
+  // If the reply is lost, the first hold stays until its lease ends.
   const acquire = ['ACQUIRE', `export-${randomUUID()}`, 0, 'PX', LEASE_MS];
   const [, id] = await retryOn(kahuna, () => kahuna.call<[Buffer, string]>('KAHUNA.HOLD', ...acquire), signal);
   const renew = (): Promise<string> => kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS);
@@ -93,13 +94,16 @@ async function writePointInTime(
     renew().catch((error: unknown) => progress.say(messageOf(error)));
   }, LEASE_MS / 5);
   try {
-    const { timestamp, sizes } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal);
-    const libraries = await retryOn(kahuna, () => kahuna.call<Buffer>('FUNCTION', 'DUMP'), signal);
+    // A new connection may lead to another node, or to a restored cluster, which has no holds.
+    const verify = async (): Promise<void> => {
+      await mustSeeAllOfKahuna(kahuna);
+      if ((await renew()) !== '1') throw new Error('The hold of this export has expired or was released');
+    };
+    const { timestamp, sizes } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal, verify);
+    const libraries = await retryOn(kahuna, () => kahuna.call<Buffer>('FUNCTION', 'DUMP'), signal, verify);
     await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
     const enter = async (database: number): Promise<void> => {
-      // A new connection may lead to another node, or to a restored cluster, which has no holds.
-      await mustSeeAllOfKahuna(kahuna);
-      if ((await renew()) !== '1') throw new Error('Kahuna no longer has the hold of this export');
+      await verify();
       await kahuna.call('KAHUNA.ASOF', timestamp);
       await kahuna.call('SELECT', database);
     };

@@ -372,19 +372,21 @@ describe('importing and exporting files @slow', () => {
     });
   }
 
-  it('exports nothing if the cluster of a new connection does not have its hold', async () => {
-    await client.set('a', 1);
-    const action: Trap['action'] = async () => {
-      for (const [, id] of (await client.call('KAHUNA.HOLD', 'LIST')) as number[][])
-        await client.call('KAHUNA.HOLD', 'RELEASE', id);
-      return 'cut';
-    };
-    const exporting = (proxy: number): Promise<string> => runTool(proxy, ['export', join(folder, 'other.rdb')]);
-    await assert.rejects(
-      withTrap(port, { side: 'request', text: 'SCAN', action }, exporting),
-      /no longer has the hold/,
-    );
-  });
+  for (const text of ['KAHUNA.TIME', 'SCAN'])
+    it(`exports nothing if a connection after ${text} finds another, empty cluster`, async () => {
+      await client.set('a', 1);
+      const action: Trap['action'] = async () => {
+        await client.flushall();
+        for (const [, id] of (await client.call('KAHUNA.HOLD', 'LIST')) as number[][])
+          await client.call('KAHUNA.HOLD', 'RELEASE', id);
+        return 'cut';
+      };
+      const exporting = (proxy: number): Promise<string> => runTool(proxy, ['export', join(folder, 'other.rdb')]);
+      await assert.rejects(
+        withTrap(port, { side: 'request', text, action }, exporting),
+        /hold of this export has expired/,
+      );
+    });
 
   it('exports databases that get their first key just before its point in time', async () => {
     await client.mset('a', 1, 'b', 1);
