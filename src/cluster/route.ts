@@ -2,8 +2,8 @@
  * The route from this node to the leader of one partition: the leader, the requests that were sent to it and are not
  * answered, and those that wait until a leader is known.
  *
- * Requests keep the order of their submission: a request that must be sent again returns to its position among the
- * waiting ones (by its count), and none overtakes a waiting request. A leader refuses requests that name another term
+ * Requests keep the order of their submission: the waiting ones, including those that must be sent again, are sent in
+ * the order of their counts, and none overtakes a waiting request. A leader refuses requests that name another term
  * than its own. While it hands leadership over, it keeps new requests until it knows whether it stays leader
  * (forwarder.ts). So if it refuses a request, it cannot accept a later one.
  */

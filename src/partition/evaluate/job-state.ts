@@ -27,12 +27,11 @@ export function mayFollow(next: JobState, state: JobState): boolean {
   switch (next) {
     case 'outside':
       return state !== 'outside';
-    case 'deferred':
-      return state === 'outside' || state === 'running';
     case 'released':
       return state === 'behind';
     case 'running':
       return state !== 'running' && state !== 'behind' && state !== 'answered';
+    case 'deferred':
     case 'behind':
     case 'paused':
     case 'blocked':

@@ -202,6 +202,7 @@ export class Expiries {
    * Throws Suspend if they are cold.
    */
   expiredFields({ slot, id }: { readonly slot: Slot; readonly id: string }, nowMs: number): readonly string[] | null {
+    this.#takeUpSkipped();
     if (this.#records.skipped.has(bareId(id))) return null;
     if (this.#stored.nextMs > nowMs) return [];
     const range = elementRange(slot, id);
