@@ -87,7 +87,8 @@ async function writePointInTime(
 ): Promise<number> {
   // If the reply is lost, the first hold stays until its lease ends.
   const acquire = ['ACQUIRE', `export-${randomUUID()}`, 0, 'PX', LEASE_MS];
-  const [, id] = await retryOn(kahuna, () => kahuna.call<[Buffer, string]>('KAHUNA.HOLD', ...acquire), signal);
+  const check = (): Promise<void> => mustSeeAllOfKahuna(kahuna);
+  const [, id] = await retryOn(kahuna, () => kahuna.call<[Buffer, string]>('KAHUNA.HOLD', ...acquire), signal, check);
   const renew = (): Promise<string> => kahuna.call('KAHUNA.HOLD', 'RENEW', id, 'PX', LEASE_MS);
   // A hold that has expired shows as HISTORYGONE in the next read.
   const renewal = setInterval(() => {
@@ -96,7 +97,7 @@ async function writePointInTime(
   try {
     // A new connection may lead to another node, or to a restored cluster, which has no holds.
     const verify = async (): Promise<void> => {
-      await mustSeeAllOfKahuna(kahuna);
+      await check();
       if ((await renew()) !== '1') throw new Error('The hold of this export has expired or was released');
     };
     const { timestamp, sizes } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal, verify);
