@@ -179,10 +179,10 @@ describe('keys and fields that are not in memory', () => {
   });
 
   describe('in a locked hash with thousands of expired fields', () => {
-    async function lockHash(): Promise<World> {
+    async function lockHash({ count = 7_010, expiring = 7_000 } = {}): Promise<World> {
       const world = await World.create();
       const { leader } = world;
-      await fillHash(leader, 'h', { count: 7_010, expiring: 7_000, ttlMs: 100 });
+      await fillHash(leader, 'h', { count, expiring, ttlMs: 100 });
       await world.ask('SET', 'other', 'v', 'PX', '200');
       await world.prepare(A, { checks: await world.checksOf('h') });
       await leader.takeOver();
@@ -206,6 +206,15 @@ describe('keys and fields that are not in memory', () => {
       await world.resolve(A, 0);
       await pass(world.leader, 1_000);
       assert.equal(await length(), '10');
+    });
+
+    it('do not make such a request load the whole hash', async () => {
+      const world = await lockHash({ count: 8_000, expiring: 1_500 });
+      const length = world.plain('HLEN', 'h');
+      await world.resolve(A, 0);
+      await pass(world.leader, 1_000);
+      assert.equal(await length(), '6500');
+      assert.ok(hashAt(world.leader, 'h').heldCount < 3_000);
     });
   });
 
