@@ -14,7 +14,7 @@ import type { TablePadding } from '../../storage/data/key-value-store.ts';
 import { TABLE_BYTES } from '../../storage/space/sizes.ts';
 
 export const TABLE_PADDING: TablePadding = {
-  // Deleted padding keeps its 3 % of the space until a compaction reaches it.
+  // That adds 3 % to the uncompressed records. Twice as much padding gains nothing more.
   intervalBytes: 32 * TABLE_BYTES,
   // The output of a hash function cannot be compressed.
   createValue: () => createHash('shake128', { outputLength: TABLE_BYTES }).digest(),

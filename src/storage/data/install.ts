@@ -2,7 +2,7 @@
  * Replaces the ranges of a group by a snapshot from a peer, and empties them when a group leaves. Both take many
  * batches. Meanwhile a mark (metadata.ts, "replacement") says that the ranges hold nothing valid:
  *
- *     install: mark + group at index 0, fsync | clear | records … | fsync | group state, mark gone, in one batch | fsync
+ *     install: mark + group at index 0, fsync | clear | records … | padding gone, fsync | state, mark gone | fsync
  *     removal: mark, group forgotten,   fsync | clear                | fsync | mark gone                        | fsync
  *
  * The mark is durable before the first record is deleted, and is removed only when everything is durable. So after a
@@ -10,8 +10,9 @@
  * interrupted install, the group reports index 0 and keeps its mark until the next install, removal, or replay from the
  * first entry on. An interrupted removal is completed. A partial state is never served.
  *
- * The padding that the store asks for (node/leveldb/table-padding.ts) exists only while the mark does. It has the key of
- * an older version, which the index builder skips. The collector of versions does not run during an install.
+ * The padding that the store asks for (node/leveldb/table-padding.ts) exists only while the mark does. It has the key
+ * of an older version, but no seal, so nothing may check the versions in a marked range. The index builder skips
+ * versions, and their collector does not run during an install.
  */
 import { assert } from '../../base/assert.ts';
 import { KahunaError } from '../../base/errors.ts';
@@ -60,8 +61,8 @@ interface Install {
   readonly keepsVersions: boolean;
   /** Of the records so far. */
   timestampMax: Timestamp;
-  /** The keys of the padding so far, and the bytes of the records since the last one. */
-  readonly padding: { readonly keys: Uint8Array[]; bytesSince: number };
+  /** The padding so far, and the bytes of the records since its last value. */
+  readonly padding: { readonly values: { readonly key: Uint8Array; readonly bytes: number }[]; bytesSince: number };
 }
 
 /** True if the store was opened with an interrupted install of this group. */
@@ -86,7 +87,7 @@ export class Replacements {
     state.index = 0;
     state.suspectUpTo = 0;
     const keepsVersions = this.#parts.history.mode === 'on';
-    const padding = { keys: [], bytesSince: 0 };
+    const padding = { values: [], bytesSince: 0 };
     const install = { group, state, ranges, floor, keepsVersions, timestampMax: 0, padding };
     let phase: 'open' | 'busy' | 'ended' = 'open';
     const step = async (then: 'open' | 'ended', work: () => Promise<void>): Promise<void> => {
@@ -158,9 +159,9 @@ export class Replacements {
     for (const { key, sealed } of records) {
       padding.bytesSince += key.length + sealed.length;
       if (padding.bytesSince < tablePadding.intervalBytes) continue;
-      const paddingKey = encodePaddingKey(key);
-      batch.put(paddingKey, tablePadding.createValue());
-      padding.keys.push(paddingKey);
+      const [paddingKey, value] = [encodePaddingKey(key), tablePadding.createValue()];
+      batch.put(paddingKey, value);
+      padding.values.push({ key: paddingKey, bytes: value.length });
       padding.bytesSince = 0;
     }
   }
@@ -170,10 +171,9 @@ export class Replacements {
     const { group, state, floor, keepsVersions, timestampMax, padding } = install;
     const { store, history, groups, writer, sync } = this.#parts;
     assert(applied.index > 0, 'a snapshot covers at least one entry');
-    if (padding.keys.length > 0) {
+    if (padding.values.length > 0) {
       const deletions = store.batch();
-      // Padding counts as absent, because its size would distort the estimate for other deleted records.
-      for (const key of padding.keys) deletions.delete(key, true);
+      for (const { key, bytes } of padding.values) deletions.delete(key, bytes);
       await writer.writeAsync(deletions);
     }
     await sync();

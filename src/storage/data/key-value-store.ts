@@ -19,7 +19,7 @@ export interface KeyValueStore {
   readonly hasSlowReads: boolean;
   /** The bytes a second that may be written now without a risk of a long stall; usually Infinity. */
   readonly writeRateMax: number;
-  /** Absent in a store that has no tables. */
+  /** Absent in a store that has no tables, or no space for it. */
   readonly tablePadding?: TablePadding | undefined;
   batch(): StoreBatch;
   /**
@@ -58,8 +58,8 @@ export interface TablePadding {
 /** Operations are copied when they are added, so the caller may reuse its buffers at once. */
 export interface StoreBatch {
   put(key: Uint8Array, value: Uint8Array): void;
-  /** `isAbsent`: a hint that the store does not have the key, so that the deletion frees no space. */
-  delete(key: Uint8Array, isAbsent?: boolean): void;
+  /** `valueBytes`: a hint at the space that the deletion frees, if it is known; 0 if the store does not have the key. */
+  delete(key: Uint8Array, valueBytes?: number): void;
   /**
    * Writes all operations atomically, then calls back, never within this call. After an error the outcome is unknown.
    * KahunaError 'DATA_DAMAGED': the store accepts no more writes, because it found damage while rewriting its files.

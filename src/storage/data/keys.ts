@@ -21,7 +21,8 @@
  * exactly its own records.
  *
  * One special version, HISTORY_START, sorts before all others. It holds the timestamp from which the record's
- * history is complete, if that is later than the store's own floor (versions.ts).
+ * history is complete, if that is later than the store's own floor (versions.ts). The next one is reserved for the
+ * temporary padding of an installation (install.ts).
  *
  * Collections are stored separately: each element of a large one is a record in ELEMENT_NAMESPACE, after all keys of
  * its slot, under the collection's id in place of a user key. So a walk over keys meets no elements, and a collection

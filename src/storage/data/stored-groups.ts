@@ -286,7 +286,7 @@ function addChanges(batch: StoreBatch, changes: readonly RecordChange[], state: 
 
 function addChange(batch: StoreBatch, { key, sealed, wasAbsent }: RecordChange): void {
   assert((key[0] ?? 0xff) < NODE_PREFIX, "a change of one of the store's own keys");
-  if (sealed === null) batch.delete(key, wasAbsent);
+  if (sealed === null) batch.delete(key, wasAbsent ? 0 : undefined);
   else batch.put(key, sealed);
 }
 

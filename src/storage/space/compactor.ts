@@ -188,10 +188,10 @@ export class Compactor {
   }
 
   #isStillRefused(roomBytes: number, nowMs: number): boolean {
-    if (this.#refusal === null || roomBytes > this.#refusal.roomBytes) return false;
-    const { atMs } = this.#refusal;
+    if (this.#refusal === null) return false;
+    const { atMs, roomBytes: refusedBytes } = this.#refusal;
     // Deletions are reported before they are written, so a count may have missed those just before it.
-    return nowMs < atMs + RECOUNT_MS || this.#lastDeletedMs < atMs - RECOUNT_MS;
+    return nowMs < atMs + RECOUNT_MS || (roomBytes <= refusedBytes && this.#lastDeletedMs < atMs - RECOUNT_MS);
   }
 
   async #fitLiveRecords(roomBytes: number): Promise<boolean> {

@@ -3,7 +3,7 @@
  * call for each record.) Every deletion passes here, whether it comes from a command, an expiry, the sweep after a
  * flush, the collector of old versions, or the removal of a replica.
  *
- * A deletion does not carry the size of its record, so a sample of the records is read before they are deleted. The
+ * A deletion seldom carries the size of its record, so a sample of the records is read before they are deleted. The
  * batch waits for these reads, and keys that serve as locks are deleted in almost every batch. So unless the disk is
  * tight, batches share their sample of key records (bench: compat/bench/latency). These records are small, so a wrong
  * estimate matters little.
@@ -35,7 +35,6 @@ interface ReclaimingOptions extends CompactorOptions {
 }
 
 export class ReclaimingStore implements KeyValueStore {
-  readonly tablePadding: TablePadding | undefined;
   readonly #options: ReclaimingOptions;
   readonly #store: KeyValueStore;
   readonly #compactor: Compactor;
@@ -44,7 +43,6 @@ export class ReclaimingStore implements KeyValueStore {
   constructor(options: ReclaimingOptions) {
     this.#options = options;
     this.#store = options.store;
-    this.tablePadding = options.store.tablePadding;
     this.#compactor = new Compactor(options);
   }
 
@@ -66,6 +64,11 @@ export class ReclaimingStore implements KeyValueStore {
 
   get writeRateMax(): number {
     return this.#store.writeRateMax;
+  }
+
+  /** On a tight disk, padding would take the space that is kept for a compaction. */
+  get tablePadding(): TablePadding | undefined {
+    return this.#options.space.isTight ? undefined : this.#store.tablePadding;
   }
 
   batch(): StoreBatch {
@@ -146,12 +149,12 @@ class CountingBatch implements StoreBatch {
     this.#batch.put(key, value);
   }
 
-  delete(key: Uint8Array, isAbsent = false): void {
-    const isCounted = this.#options.space.isTight || (!isAbsent && this.#options.isShort?.(key) !== true);
+  delete(key: Uint8Array, valueBytes?: number): void {
+    const isCounted = this.#options.space.isTight || (valueBytes !== 0 && this.#options.isShort?.(key) !== true);
     const region = isCounted ? regionOf(key) : null;
     // The tombstone holds the key once more.
-    this.#compactor.deleted(region, 2 * key.length);
-    if (region !== null)
+    this.#compactor.deleted(region, 2 * key.length + (valueBytes ?? 0));
+    if (region !== null && (valueBytes ?? 0) === 0)
       (slotOfRecord(key) < METADATA_SLOT && isKeyRecord(key) ? this.#ofKeys : this.#ofOthers).add(key, region);
     this.#batch.delete(key);
   }

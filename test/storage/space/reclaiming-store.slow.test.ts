@@ -5,13 +5,16 @@ import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SLOT_COUNT } from '../../../src/base/ids.ts';
+import { TABLE_PADDING } from '../../../src/node/leveldb/table-padding.ts';
 import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
 import { type KeyValueStore, type StoreRange, writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import { allRecords, encodeRecordKey, namespaceOfRecord } from '../../../src/storage/data/keys.ts';
+import { sealRecord } from '../../../src/storage/data/records.ts';
 import { ReclaimingStore } from '../../../src/storage/space/reclaiming-store.ts';
 import { tellingLogger } from '../../doubles/telling-logger.ts';
 import { VirtualTime } from '../../doubles/virtual-time.ts';
+import { applied, Node } from '../data/support.ts';
 
 const MB = 1024 * 1024;
 const VALUE_BYTES = 4_000;
@@ -209,6 +212,7 @@ describe('a reclaiming store', () => {
     iteratorCount = 0;
     for (let i = 0; i < 20; i++) {
       await write(1, () => spread(COUNT), 'delete');
+      space.freeBytes++;
       await passRounds(0.1);
     }
     assert.ok(iteratorCount <= 2, `the records were counted ${iteratorCount} times in 20 s of deletions`);
@@ -219,6 +223,19 @@ describe('a reclaiming store', () => {
     assert.deepEqual(compacted, []);
     await write(COUNT - 400, spread, 'delete');
     await until(() => fileBytes() < 2 * MB);
+  });
+
+  it('frees the padding of an installation, and asks for none on a tight disk', async () => {
+    const data = await new Node(1).open({ store, disk: nodeDisk, directory });
+    const install = await data.beginInstall(1, [allRecords()], 0);
+    const value = Buffer.alloc(TABLE_PADDING.intervalBytes / 4);
+    for (let i = 0; i < 12; i++) await install.write([{ key: spread(i), sealed: sealRecord(spread(i), 1, value) }]);
+    await store.compactRange(allRecords());
+    const paddedBytes = fileBytes();
+    await install.finish(applied(1));
+    await until(() => fileBytes() < paddedBytes - 5 * MB);
+    space.isTight = true;
+    assert.equal(store.tablePadding, undefined);
   });
 
   it('waits while deletions go on', async () => {
@@ -266,7 +283,7 @@ describe('a reclaiming store', () => {
   it('does not count the deletions of records that are said to be absent', async () => {
     await write(COUNT, spread, 'put');
     const batch = store.batch();
-    for (let i = 0; i < COUNT; i++) batch.delete(spread(i), true);
+    for (let i = 0; i < COUNT; i++) batch.delete(spread(i), 0);
     await writeBatch(batch);
     await passRounds(3);
     assert.deepEqual(compacted, []);
