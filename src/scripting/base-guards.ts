@@ -26,6 +26,8 @@ const ZERO = 0x30;
 /** Integers with up to this many digits are exact as doubles. */
 const EXACT_DIGITS = 15;
 const TWO_64 = 2 ** 64;
+/** Lua's limit for the stack of a native function. */
+const STACK_SLOTS_MAX = 8_000;
 /** Array items that are moved for one unit of work. */
 const ITEMS_PER_UNIT = 4;
 
@@ -55,6 +57,13 @@ export function baseGuards(
       }
       const results = native(L);
       return budget.isAborted ? budget.continueAbort(L) : results;
+    },
+    // The native function's count can overflow, after which it would write beyond the stack.
+    unpack: (native) => (L) => {
+      if (lua.top(L) < 2 || lua.type(L, 1) !== TYPE.table) return native(L);
+      const first = lua.optionalNumber(L, 2, 1);
+      const span = lua.optionalNumber(L, 3, api.lua_objlen(L, 1)) - first;
+      return span <= STACK_SLOTS_MAX ? native(L) : lua.raiseAt(L, 'too many results to unpack');
     },
     // Scripts compare this text to recognise cjson.null; the engine's own C library would print null differently.
     tostring: (native) => (L) => {

@@ -17,6 +17,7 @@ import { baseGuards, osLibrary, tableGuards } from './base-guards.ts';
 import { Budget, type BudgetLimits } from './budget.ts';
 import { CompiledScripts } from './compiled-scripts.ts';
 import { Converter } from './convert.ts';
+import { guardIntegers } from './integer-guards.ts';
 import { bitLibrary } from './libs/bit.ts';
 import { CjsonLibrary } from './libs/cjson.ts';
 import { cmsgpackLibrary } from './libs/cmsgpack.ts';
@@ -367,6 +368,7 @@ export class LuaEngine {
       coroutineGuards(lua, () => this.#threads),
     );
     sandbox.guard('table', tableGuards(lua, this.#budget));
+    guardIntegers(lua, sandbox);
     sandbox.define('redis', this.#api.entries(options.redisVersion, kind));
     if (kind === 'scripts') sandbox.define('os', osLibrary(lua, this.#budget));
     else {

@@ -22,6 +22,11 @@ export function widenIntegers(lua: Lua, L: LuaState): void {
     const [text, flags = '', width = '', precision, kind] = match;
     if (kind === undefined) continue;
     argument++;
+    if (kind === 'c' && !(Math.abs(numberOf(lua, L, argument)) <= INT32_MAX)) {
+      // Redis converts this argument directly to an `int`, whose lowest byte is 0 for a value out of range.
+      lua.api.lua_pushnumber(L, 0);
+      lua.api.lua_replace(L, argument);
+    }
     const wide = wideInteger(lua, L, kind, argument <= count ? argument : 0);
     if (wide === null) continue;
     lua.pushLatin1(L, formatInteger(wide, { flags, width, precision, kind }));

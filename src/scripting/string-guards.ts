@@ -5,8 +5,7 @@
  * patterns could take any amount of time. Cheap cases use the native function; possibly expensive ones are done here,
  * step by step.
  *
- * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Arguments of `sub` and integers in `format` are
- * corrected.
+ * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Integers in `format` are corrected.
  */
 import { INT32_MAX } from '../base/bytes.ts';
 import type { Budget } from './budget.ts';
@@ -32,7 +31,6 @@ export function stringGuards(lua: Lua, budget: Budget): Readonly<Record<string, 
     upper: charged,
     reverse: charged,
     rep: (native) => (L) => strings.rep(L, native),
-    sub: (native) => (L) => strings.sub(L, native),
     format: (native) => (L) => {
       widenIntegers(lua, L);
       return native(L);
@@ -79,23 +77,6 @@ class GuardedStrings {
       this.#budget.charge(L, this.#lua.stringLength(this.#lua.pointerAt(this.#lua.slot(L, 1))) / 2);
     }
     return native(L);
-  }
-
-  sub(L: LuaState, native: CFunction): number {
-    this.#clamp(L, 2);
-    this.#clamp(L, 3);
-    return native(L);
-  }
-
-  /** Limits a position to the range of 32 bits. A value that exceeds 64 bits becomes the smallest integer first. */
-  #clamp(L: LuaState, index: number): void {
-    const lua = this.#lua;
-    if (lua.type(L, index) !== TYPE.number) return;
-    const value = lua.numberAt(lua.slot(L, index));
-    if (Math.abs(value) <= INT32_MAX) return;
-    const whole = Number(toInteger64(value));
-    lua.api.lua_pushnumber(L, whole > 0 ? INT32_MAX : -INT32_MAX);
-    lua.api.lua_replace(L, index);
   }
 
   // -------------------------------------------------------------------------------------------------------------

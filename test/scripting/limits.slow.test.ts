@@ -81,6 +81,9 @@ const REFUSED: Readonly<Record<string, readonly [script: string, error: RegExp]>
     /stack overflow/,
   ],
   unpack: ['return unpack({}, 1, 2^31-1)', /too many results to unpack/],
+  'unpack from zero': ['return unpack({}, 0, 2^31-1)', /too many results to unpack/],
+  'unpack to the length': ['return unpack({1, 2}, -2^31+1)', /too many results to unpack/],
+  'unpack with texts': ["return unpack({}, 'nan', '1e10')", /too many results to unpack/],
   'unpack the other way': ['return unpack({}, -2^31, 2^31-1)', /too many results to unpack/],
   parentheses: ["return assert(loadstring('return '..('('):rep(1000)..('1')..(')'):rep(1000)))", /syntax levels/],
   'functions in functions': [
