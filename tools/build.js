@@ -2,8 +2,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { bundle, bundleServer, COMMON_JS } from './bundle.js';
 
 /** The package entries `kahuna` and `kahuna/client`, by their folders. */
@@ -29,7 +29,7 @@ function bundleLibraries() {
 
 /** Writes the types of the libraries for both module systems, and the client as ES modules. */
 async function compileLibraries() {
-  const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
+  const tsc = fileURLToPath(new URL('bin/tsc', import.meta.resolve('typescript/package.json')));
   const [code] = await once(spawn(process.execPath, [tsc, '-p', LIBRARIES_PROJECT], { stdio: 'inherit' }), 'exit');
   if (code !== 0) throw new Error(`tsc -p ${LIBRARIES_PROJECT} has failed`);
   // These files import other layers, so only their bundles can run.

@@ -23,7 +23,7 @@ export async function bundle(options) {
     bundle: true,
     packages: 'external',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     logLevel: 'warning',
     metafile: true,

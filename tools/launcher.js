@@ -1,7 +1,6 @@
 /**
- * Runs test code as a bundle, like the server. The loader for TypeScript, which `npx mocha FILE` and `npx tsx FILE` use,
- * loads each file separately, names every closure at run time and reads every import through a getter. That makes
- * programs start slowly, and simulated clusters much slower.
+ * Runs test code as a bundle, like the server. With `npx mocha FILE` or `node FILE`, Node.js strips the types from each
+ * of over a thousand files at every start, which takes seconds.
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -164,7 +164,7 @@ export const LAYERS = {
   bin: {
     imports: ['config', 'resp', 'server', 'node', 'migrate', 'backup', 'recovery', 'client'],
     node: null,
-    npm: ['picocolors', 'commander', 'cli-table3', 'ioredis'],
+    npm: ['commander', 'cli-table3', 'ioredis'],
     advice: 'bin/ is argv and exit codes. What a test wants to call belongs in node/ or below.',
   },
 };
@@ -183,7 +183,6 @@ const layersByPackage = new Map();
 for (const [layer, { npm }] of Object.entries(LAYERS)) {
   for (const name of npm) layersByPackage.set(name, [...(layersByPackage.get(name) ?? []), layer]);
 }
-const escape = (name) => name.replace(/[.*+?^${}()|[\]\\/]/g, '\\$&');
 
 const directions = Object.entries(LAYERS).map(([layer, { imports, advice }]) => ({
   name: `layer-${layer}`,
@@ -211,7 +210,7 @@ const packages = [...layersByPackage].map(([name, layers]) => ({
   severity: 'error',
   comment: `${name} is used in ${layers.map((layer) => `${layer}/`).join(' and ')} only, so that it can be replaced there.`,
   from: { path: '^src/', pathNot: layers.map((layer) => `^src/${layer}/`) },
-  to: { path: `node_modules/${escape(name)}/` },
+  to: { path: `node_modules/${RegExp.escape(name)}/` },
 }));
 
 const nodeModules = restrictedLayers.map(([layer, { node }]) => ({
@@ -219,7 +218,10 @@ const nodeModules = restrictedLayers.map(([layer, { node }]) => ({
   severity: 'error',
   comment: `${describeNodeModules(layer, node)} ${USE_PLATFORM}`,
   from: { path: `^src/${layer}/` },
-  to: { dependencyTypes: ['core'], pathNot: node.map((name) => `^(node:)?${escape(name.replace('node:', ''))}$`) },
+  to: {
+    dependencyTypes: ['core'],
+    pathNot: node.map((name) => `^(node:)?${RegExp.escape(name.replace('node:', ''))}$`),
+  },
 }));
 
 /** The configuration of dependency-cruiser. Type imports count as imports. */
@@ -257,7 +259,7 @@ export default {
       from: { path: '^src/' },
       to: {
         dependencyTypes: ['npm', 'npm-dev', 'npm-no-pkg', 'npm-optional', 'npm-peer', 'npm-unknown'],
-        pathNot: [...layersByPackage.keys()].map((name) => `node_modules/${escape(name)}/`),
+        pathNot: [...layersByPackage.keys()].map((name) => `node_modules/${RegExp.escape(name)}/`),
       },
     },
     {

@@ -49,7 +49,7 @@ const noIgnoredError = {
   },
 };
 
-/** In Node.js 20, even optimized code calls into V8's runtime for each use of a private getter or setter. */
+/** Even optimized code calls into V8's runtime for each use of a private getter or setter. */
 const noPrivateAccessor = {
   meta: { type: 'problem', schema: [], messages: { slow: 'A private accessor is slow. Use a method.' } },
   create: (context) => ({

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 120
     container:
       # The checks install Debian packages.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The checks create namespaces and mount file systems (--privileged), kill processes, which must be reaped
       # (--init), and listen on the IPv6 loopback address.
       options: --privileged --init --sysctl net.ipv6.conf.lo.disable_ipv6=0

@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/capacity.ts`: how the capacity of a cluster grows with its nodes. Each cluster has three
+ * `node compat/bench/capacity.ts`: how the capacity of a cluster grows with its nodes. Each cluster has three
  * replicas of each partition, and one partition and 16 pipelining cluster clients for each node.
  *
  * All nodes share the cores of one machine, so their rates say nothing. But the busiest node is the first to reach its
@@ -30,7 +30,7 @@ const GOALS = [
   { nodes: 12, floor: 3.2, aim: 4 },
 ] as const;
 
-const options = readOptions('tsx compat/bench/capacity.ts', OPTIONS, process.argv.slice(2));
+const options = readOptions('node compat/bench/capacity.ts', OPTIONS, process.argv.slice(2));
 const binary = requireTool('redis-benchmark');
 
 /** CPU time of each node for one request of the whole cluster, in µs. */

@@ -1,7 +1,7 @@
 /**
  * Measures three nodes with a delay between them. Clients are next to the leader.
  *
- *     npx tsx compat/bench/distance.ts [locks] [clients] [writers]
+ *     node compat/bench/distance.ts [locks] [clients] [writers]
  *
  * `locks` compares with three nodes of etcd, through its HTTP gateway. `clients` checks that distance is not taken for
  * overload or sickness. `writers` counts the writes to eight partitions under one lock.
@@ -77,7 +77,7 @@ async function etcdLock(urls: readonly string[]): Promise<Acquire> {
 /** The medians of a free lock, a fenced write, and the time from a release until the waiter has the lock. */
 async function lockTimes(acquire: Acquire, roundTripMs: number): Promise<string[]> {
   const [locks, writes, handovers] = [[], [], []];
-  for (const untilMs = performance.now() + LOCKS_MS; performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + LOCKS_MS; performance.now() < untilMs;) {
     const acquiring = acquire(0);
     locks.push(await durationMs(() => acquiring));
     const held = await acquiring;

@@ -36,7 +36,7 @@ async function startNode(folder: string, role: string, ports: readonly number[])
   const started = ServerProcess.start({
     name,
     command: process.execPath,
-    args: ['--import', 'tsx', 'compat/bench/floor-server.ts', role, join(folder, name), ...ports.map(String)],
+    args: ['compat/bench/floor-server.ts', role, join(folder, name), ...ports.map(String)],
     cwd: PROJECT_FOLDER,
     logFile: join(folder, `${name}.log`),
   });

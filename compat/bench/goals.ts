@@ -4,13 +4,7 @@
 import type { Load } from './load.ts';
 
 export type Contestant =
-  | 'redis'
-  | 'floor-1'
-  | 'floor-3'
-  | 'kahuna-1'
-  | 'kahuna-1 8 partitions'
-  | 'kahuna-3 leader'
-  | 'kahuna-3 follower';
+  'redis' | 'floor-1' | 'floor-3' | 'kahuna-1' | 'kahuna-1 8 partitions' | 'kahuna-3 leader' | 'kahuna-3 follower';
 
 export interface Measurement {
   readonly contestant: Contestant;

@@ -5,7 +5,7 @@
  * minute of writes takes only as long as the machine needs for the work. CPU time is that of the whole process,
  * LevelDB's threads included.
  *
- *     npx tsx compat/bench/history.ts [--seconds 60] [--rate 10000] [--keys 100000]
+ *     node compat/bench/history.ts [--seconds 60] [--rate 10000] [--keys 100000]
  *
  * Columns: the time for which versions are kept; CPU time for one second of such writes: without keeping history, with
  * it, and for deleting old versions; passes that were used up to the end; versions that exist at the end, against those

@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/idle.ts`: what many partitions cost three nodes that have no clients, and how long these nodes
+ * `node compat/bench/idle.ts`: what many partitions cost three nodes that have no clients, and how long these nodes
  * take to start. CPU time comes from /proc, so other work on the machine changes it much less than the time on the
  * clock. docs/reference/benchmarks.md has the figures.
  */
@@ -12,7 +12,7 @@ import { pause, waitFor } from '../harness/wait.ts';
 const READY_TIMEOUT_MS = 120_000;
 
 const options = readOptions(
-  'npx tsx compat/bench/idle.ts',
+  'node compat/bench/idle.ts',
   {
     partitions: { default: 1_000, doc: 'number of partitions' },
     settle: { default: 30, doc: 'seconds before the measurement, in which V8 compiles and leaderships settle' },

@@ -33,7 +33,7 @@ export async function measure(endpoints: readonly Endpoint[], operation: Operati
   const endMs = startMs + options.seconds * 1_000;
   await Promise.all(
     clients.map(async (client, i) => {
-      for (let now = startMs; now < endMs; ) {
+      for (let now = startMs; now < endMs;) {
         const isDone = await operation(client, i);
         const after = performance.now();
         latencies.push(after - now);

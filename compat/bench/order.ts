@@ -2,7 +2,7 @@
  * Measures what the order of revisions costs, and how soon a change reaches one of 1,000 watchers. Three nodes have
  * eight partitions and keep history.
  *
- *     npx tsx compat/bench/order.ts [writes] [watchers]
+ *     node compat/bench/order.ts [writes] [watchers]
  *
  * `writes` alternates between this build and the last release, whose revisions have no order across partitions.
  * `watchers` also runs on three nodes of etcd, through its HTTP gateway.

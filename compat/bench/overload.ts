@@ -87,7 +87,7 @@ async function untilNormal(client: RespClient): Promise<void> {
   const write = async (): Promise<void> => {
     for (let i = 0; i < 10; i++) await client.must('SET', 'after', i);
   };
-  for (const endMs = performance.now() + 60_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 60_000; performance.now() < endMs;) {
     if ((await durationMs(write).catch(() => NORMAL_MS)) < NORMAL_MS) return;
   }
 }

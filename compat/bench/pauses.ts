@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/pauses.ts`: for how long splits and merges stop the service of their slots, on three real
+ * `node compat/bench/pauses.ts`: for how long splits and merges stop the service of their slots, on three real
  * nodes. One partition is split and merged in turn. Each node has one client for each half of the slots, which writes,
  * waits for the reply, and pauses briefly. The pause of a change is the longest wait of any of them, from the command
  * until the preferred nodes lead again. So it includes the transfers of leadership that belong to the change.
@@ -21,7 +21,7 @@ const PREFERRED_WITHIN_MS = 3_000;
 const WARM_UP_MS = 4_000;
 
 const options = readOptions(
-  'npx tsx compat/bench/pauses.ts',
+  'node compat/bench/pauses.ts',
   {
     changes: { default: 100, doc: 'number of splits and merges together' },
     rest: { default: 5, doc: 'ms between a reply and the next request of each of the six clients' },

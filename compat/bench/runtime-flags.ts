@@ -15,7 +15,7 @@ import { durationMs, withServers } from './trial.ts';
 const SETTLE_MS = 11_000;
 
 const { flag, delay, rounds, seconds, writes, keys, bytes, clients, memory, fill } = readOptions(
-  'npx tsx compat/bench/runtime-flags.ts',
+  'node compat/bench/runtime-flags.ts',
   {
     flag: { default: 'heap-growing', doc: 'a part of the name of the flags to drop, or young-generation' },
     delay: { default: 0, doc: 'round trip between the nodes, in ms' },

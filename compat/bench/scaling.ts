@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/scaling.ts`: what a cluster sends between its nodes, by nodes and partitions, in simulated
+ * `node compat/bench/scaling.ts`: what a cluster sends between its nodes, by nodes and partitions, in simulated
  * clusters of complete nodes (test/simulation). Times are virtual, so the figures are the same on every machine.
  * docs/reference/benchmarks.md has them.
  */

@@ -6,7 +6,7 @@
  * small records cost no more CPU time per charged byte than large ones), and the default of `scrub-rate`. The
  * last column is the share of a core that a node spends on scrubbing with three replicas and evenly spread leaders.
  *
- *     npx tsx compat/bench/scrub.ts [--mib 64]
+ *     node compat/bench/scrub.ts [--mib 64]
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -50,7 +50,7 @@ async function open(directory: string): Promise<DataStore> {
 
 async function fill(data: DataStore, valueBytes: number, bytes: number): Promise<void> {
   let index = 0;
-  for (let left = bytes; left > 0; ) {
+  for (let left = bytes; left > 0;) {
     const changes: RecordChange[] = [];
     for (let i = 0; i < BATCH && left > 0; i++) {
       const number = index * BATCH + i;
@@ -80,7 +80,7 @@ async function measure(valueBytes: number, mib: number): Promise<string> {
       bytes = 0;
       const before = process.cpuUsage();
       const range = slotRange(0, 16_383);
-      for (let { start } = range; Buffer.compare(start, range.end) < 0; ) {
+      for (let { start } = range; Buffer.compare(start, range.end) < 0;) {
         const snapshot = data.snapshot();
         const startedMs = performance.now();
         const look = { start, end: range.end };

@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/short-frames.ts`: what the shortcut in front of redis-parser (src/resp/short-frames.ts) gains. It
+ * `node compat/bench/short-frames.ts`: what the shortcut in front of redis-parser (src/resp/short-frames.ts) gains. It
  * builds the server with and without the shortcut, and runs the same loads against both in turn. The shortcut is worth
  * keeping only while it wins more than 5 % under one of the loads; otherwise the exit code is 1.
  */
@@ -50,7 +50,7 @@ async function start(name: string, plugins: Plugin[]): Promise<KahunaCluster> {
   return startKahuna({ nodes: 1 }).finally(() => rmSync(bundleOf(name)));
 }
 
-const options = readOptions('tsx compat/bench/short-frames.ts', OPTIONS, process.argv.slice(2));
+const options = readOptions('node compat/bench/short-frames.ts', OPTIONS, process.argv.slice(2));
 const binary = requireTool('redis-benchmark');
 const generator = new LoadGenerator(binary, options.seconds);
 const results = LOADS.map((load) => ({ load, pairs: [] as { readonly parser: Rate; readonly shortcut: Rate }[] }));

@@ -1,5 +1,5 @@
 /**
- * `npx tsx compat/bench/sick-disk.ts`: what the clients of three nodes see when one disk stalls or becomes slow. The
+ * `node compat/bench/sick-disk.ts`: what the clients of three nodes see when one disk stalls or becomes slow. The
  * clients use all nodes, including the sick one. It needs Linux and a C compiler, takes about 80 s, and fails if a goal
  * is missed.
  */
@@ -30,7 +30,7 @@ const CASES = [
 ] as const;
 
 const options = readOptions(
-  'npx tsx compat/bench/sick-disk.ts',
+  'node compat/bench/sick-disk.ts',
   {
     partitions: { default: 1, doc: 'number of partitions' },
     clients: { default: 16, doc: 'connections to each node' },

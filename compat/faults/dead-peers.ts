@@ -74,11 +74,11 @@ async function check(): Promise<readonly StepResult[]> {
 }
 
 const OPTIONS = { inside: { default: false, doc: 'the network namespace has been created' } } as const;
-if (readOptions('npx tsx compat/faults/dead-peers.ts', OPTIONS, process.argv.slice(2)).inside) {
+if (readOptions('node compat/faults/dead-peers.ts', OPTIONS, process.argv.slice(2)).inside) {
   const results = await check();
   console.log(`\n${results.map(stepLine).join('\n')}`);
   process.exit(results.every(({ verdict }) => verdict === 'passed') ? 0 : 1);
 }
-const self = [process.execPath, '--import', 'tsx', import.meta.filename, '--inside'];
+const self = [process.execPath, import.meta.filename, '--inside'];
 const env = { ...process.env, COMPAT_SERVER: kahunaServer() };
 process.exit(spawnSync('unshare', ['--map-root-user', '--net', ...self], { stdio: 'inherit', env }).status ?? 1);

@@ -80,7 +80,7 @@ export class Archiver {
     const { intervalMs, report } = this.#options;
     return this.#whileRenewing(async () => {
       await this.#catchUp();
-      for (let pauseMs = intervalMs; ; ) {
+      for (let pauseMs = intervalMs; ;) {
         await pause(this.#source, pauseMs);
         try {
           await this.#catchUp();

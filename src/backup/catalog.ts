@@ -71,7 +71,7 @@ export async function mustFindChain(target: BackupTarget, id: string | undefined
 
 export async function chainOf(target: BackupTarget, manifest: Manifest): Promise<Chain> {
   const chain: [Manifest, ...Manifest[]] = [manifest];
-  for (let { base } = manifest; base !== null; ) {
+  for (let { base } = manifest; base !== null;) {
     if (chain.length === CHAIN_LENGTH_MAX) throw new BackupDamaged(manifest.id, 'it has too many bases');
     const next = await readManifest(target, base);
     if (next === null) throw new BackupDamaged(manifest.id, `its base ${base} is missing`);

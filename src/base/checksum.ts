@@ -5,10 +5,8 @@
  * Hot path (bench: compat/bench, pipelined SET): several calls per written record. zlib is fast for long input, but one
  * call takes as long as this code needs for about 200 bytes.
  */
-import * as zlib from 'node:zlib';
+import { crc32 as zlibCrc32 } from 'node:zlib';
 
-/** Node.js 21, 22.0 and 22.1 lack it. */
-const { crc32: zlibCrc32 }: Partial<typeof zlib> = zlib;
 const SHORT_BYTES = 200;
 const POLYNOMIAL = 0xedb8_8320;
 /** Eight tables of 256 entries: the effect of a byte on the sum, if 0 to 7 others follow it. */
@@ -22,7 +20,7 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
 
 /** As `crc32`, of the bytes from `start` to `end`. */
 export function crc32Between(bytes: Uint8Array, start: number, end: number, seed = 0): number {
-  if (end - start <= SHORT_BYTES || zlibCrc32 === undefined) return shortCrc32(bytes, start, end, seed);
+  if (end - start <= SHORT_BYTES) return shortCrc32(bytes, start, end, seed);
   return zlibCrc32(bytes.subarray(start, end), seed);
 }
 

@@ -29,7 +29,7 @@ export async function retry<T>(
   graceMs = () => GRACE_MS,
 ): Promise<T> {
   const { clock, warn } = context;
-  for (let failedMs: number | undefined; ; ) {
+  for (let failedMs: number | undefined; ;) {
     try {
       return await request(failedMs !== undefined);
     } catch (error) {

@@ -10,8 +10,7 @@ export type Work = 'apply' | 'snapshot' | 'script' | 'indexing' | 'disk';
 
 /** A pause of the event loop or a slow sync of the log, with its cause. These are names of events in LATENCY. */
 export type StallEvent =
-  | `pause-${Work | 'gc' | 'cpu' | 'blocked' | 'other'}`
-  | `sync-${'compaction' | 'snapshot' | 'disk'}`;
+  `pause-${Work | 'gc' | 'cpu' | 'blocked' | 'other'}` | `sync-${'compaction' | 'snapshot' | 'disk'}`;
 
 export interface StallSink {
   /** Shorter stalls are not reported. */

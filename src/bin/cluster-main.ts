@@ -3,7 +3,7 @@
  * codes.
  */
 import { fileURLToPath } from 'node:url';
-import pc from 'picocolors';
+import { styleText } from 'node:util';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import { LocalCluster } from '../node/local-cluster.ts';
 import type { NodeAddress } from '../node/logging/start-report.ts';
@@ -53,10 +53,10 @@ function describe(cluster: LocalCluster, notes: readonly string[]): string {
   const width = Math.max(...ways.map(([command]) => command.length));
   const list = cluster.nodes.map((node) => {
     const url = cluster.processOf(node).consoleUrl;
-    return `  ${pc.bold(node.name)}  127.0.0.1:${node.port}  log ${node.logFile}  console ${url ?? 'off'}`;
+    return `  ${styleText('bold', node.name)}  127.0.0.1:${node.port}  log ${node.logFile}  console ${url ?? 'off'}`;
   });
   return [
-    pc.green(`${cluster.nodes.length} nodes serve; each of them accepts every command.`),
+    styleText('green', `${cluster.nodes.length} nodes serve; each of them accepts every command.`),
     ...list,
     '',
     ...ways.map(([command, note]) => `  ${command.padEnd(width)}    ${note}`),

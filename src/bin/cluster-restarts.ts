@@ -1,7 +1,7 @@
 /** Reports the nodes of kahuna-cluster that end, and starts them again at SIGUSR2, or at Enter on the terminal. */
 import { spawnSync } from 'node:child_process';
 import { isatty } from 'node:tty';
-import pc from 'picocolors';
+import { styleText } from 'node:util';
 import { KahunaError } from '../base/errors.ts';
 import type { LocalCluster, LocalNode } from '../node/local-cluster.ts';
 
@@ -34,7 +34,9 @@ export class Restarts {
   async #reportEnd(node: LocalNode): Promise<void> {
     const reason = await this.#cluster.processOf(node).ended;
     if (reason === null) return;
-    process.stderr.write(`${reason.message.replace(/^[^;]*/, (how) => pc.red(how))}\n`);
+    process.stderr.write(
+      `${reason.message.replace(/^[^;]*/, (how) => styleText('red', how, { stream: process.stderr }))}\n`,
+    );
     if (this.#cluster.runningCount === 0) {
       this.#listeners.onAllEnded();
       return;
@@ -59,7 +61,7 @@ export class Restarts {
     say(`starting ${node.name} …`);
     try {
       await this.#cluster.restart(node);
-      say(pc.green(`${node.name} is back.`));
+      say(styleText('green', `${node.name} is back.`));
     } catch (error) {
       if (!(error instanceof KahunaError)) throw error;
       // The end of the node is reported below.

@@ -3,7 +3,7 @@
  *
  * Short values live on V8's heap. The main thread's heap is limited to at most 4 GB when Node.js starts, and no flag
  * that is set later changes that. A child process with other flags would not be the process that the user started and
- * signals. `process.execve` is missing in Node.js 20. The thread is used whatever `maxmemory` says, because CONFIG SET
+ * signals. `process.execve` is experimental. The thread is used whatever `maxmemory` says, because CONFIG SET
  * may raise it. The limit reserves no memory; node/memory/memory-ceiling.ts keeps values within what the machine has.
  *
  * The main thread only passes on signals, which threads do not receive, and exits with the thread's exit code.
@@ -17,7 +17,7 @@ type Signal = (typeof SIGNALS)[number];
 
 /** Above 1, so that the machine's memory is reached before V8 spends its time on collections near the limit. */
 const HEAP_PER_MEMORY = 1.25;
-/** The default of Node.js 20. A larger young generation is no faster (bench: compat/bench/runtime-flags.ts). */
+/** A larger young generation is no faster (bench: compat/bench/runtime-flags.ts). */
 const YOUNG_MB_MAX = 48;
 const YOUNG_PER_MEMORY = 1 / 64;
 /** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */
@@ -54,7 +54,7 @@ export function runServerThread(entry: URL): void {
     blockingSinceMs = isBlocking ? performance.now() : Number.POSITIVE_INFINITY;
   });
   let hasFailed = false;
-  thread.on('error', (error) => {
+  thread.on('error', (error: Error) => {
     hasFailed = true;
     process.stderr.write(`kahuna-server: ${error.stack || error.message}\n`);
   });

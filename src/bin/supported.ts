@@ -6,7 +6,7 @@
 
 const SYSTEMS: readonly string[] = ['linux', 'darwin'];
 /** The oldest version of Node.js, as in `engines` of package.json. */
-const OLDEST = { major: 20, minor: 19 };
+const OLDEST = { major: 26, minor: 1 };
 /** The newest major version on which the tests run. */
 const TESTED_MAJOR_MAX = 26;
 const EXIT_UNSUPPORTED = 64;

@@ -78,7 +78,7 @@ export async function consume<Event>(
   mustBeInteger('count', count, { min: 1, max: COUNT_MAX });
   const reader = new Reader(route, signal);
   try {
-    for (let failureCount = 0, hasBegun = false, size = count; ; ) {
+    for (let failureCount = 0, hasBegun = false, size = count; ;) {
       const stored = await reader.read((redis) => redis.get(positionKey));
       if (stored === null && hasBegun) throw new Error(`The position in ${positionKey} was deleted`);
       hasBegun = stored !== null;

@@ -60,7 +60,7 @@ interface Listing {
 async function list(route: Route, reader: Reader, prefix: string): Promise<Listing> {
   const values = new Map<string, string>();
   let firstRevision: number | undefined;
-  for (let continued: readonly (string | number | Buffer)[] = []; ; ) {
+  for (let continued: readonly (string | number | Buffer)[] = []; ;) {
     const words = ['PREFIX', route.keyPrefix + prefix, 'COUNT', PAGE_COUNT, 'VALUES', ...continued];
     const reply: unknown = await reader.read((redis) => redis.callBuffer('KAHUNA.RANGE', words));
     const [revision, last, entries] = reply as readonly [number | string, Buffer | null, readonly RawChange[]];
@@ -76,7 +76,7 @@ async function* follow(
   prefix: string,
   { values, firstRevision, lastRevision }: Listing,
 ): AsyncGenerator<MirrorState, never, undefined> {
-  for (let revision = firstRevision, hasNews = true; ; ) {
+  for (let revision = firstRevision, hasNews = true; ;) {
     const isExact = revision >= lastRevision;
     if (isExact && hasNews) yield { revision, values };
     const wait = isExact ? ['BLOCK', BLOCK_MS] : [];

@@ -16,13 +16,12 @@ export async function answerOf<T>(
   call: Promise<T>,
   { timeoutMs = ANSWER_TIMEOUT_MS, signal }: WaitLimits = {},
 ): Promise<T> {
-  let giveUp: (reason: unknown) => void;
-  const givenUp = new Promise<never>((_, reject) => (giveUp = reject));
+  const { promise: givenUp, reject: giveUp } = Promise.withResolvers<never>();
   const timer = setTimeout(
     () => giveUp(new KahunaError('TIMEOUT', `The server did not answer within ${timeoutMs} ms`)),
     timeoutMs,
   );
-  const stopListening = onAbort(signal, (reason) => giveUp(reason));
+  const stopListening = onAbort(signal, giveUp);
   try {
     return await Promise.race([call, givenUp]);
   } finally {

@@ -9,13 +9,7 @@ import { SETTINGS, type SettingName, type SettingValues } from './settings.ts';
 import { MB } from './units.ts';
 
 export type SettingErrorCode =
-  | 'unknown'
-  | 'immutable'
-  | 'invalid'
-  | 'duplicate'
-  | 'malformed'
-  | 'unreadable'
-  | 'several';
+  'unknown' | 'immutable' | 'invalid' | 'duplicate' | 'malformed' | 'unreadable' | 'several';
 
 /** An invalid setting; nothing was changed. */
 export class SettingError extends KahunaError<SettingErrorCode> {

@@ -109,7 +109,7 @@ function withGiven(values: SettingValues, { name, text, location }: Given): Sett
 /** `--name value…`, `--name=value`; all words up to the next flag belong to the value. */
 function readFlags(words: readonly string[], { problems, ignored }: FileContext): Given[] {
   const given: Given[] = [];
-  for (let i = 0; i < words.length; ) {
+  for (let i = 0; i < words.length;) {
     const word = words[i++] ?? '';
     const start = i;
     while (i < words.length && words[i]?.startsWith('--') !== true) i++;

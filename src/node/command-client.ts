@@ -41,7 +41,7 @@ export class CommandClient {
     this.#socket = socket;
     this.#options = options;
     socket.setNoDelay(true);
-    socket.on('data', (chunk) => this.#received(chunk));
+    socket.on('data', (chunk: Buffer) => this.#received(chunk));
     socket.on('error', (error) => this.#ended(reasonOf(error)));
     socket.on('close', () => this.#ended('the server closed the connection'));
   }

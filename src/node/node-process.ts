@@ -43,7 +43,7 @@ export class NodeProcess {
   readonly #child: ChildProcess;
   /** Size of the log file before this run. */
   readonly #logStart: number;
-  readonly #reports = { listening: deferred<NodeAddress>(), ready: deferred<NodeAddress>() };
+  readonly #reports = { listening: Promise.withResolvers<NodeAddress>(), ready: Promise.withResolvers<NodeAddress>() };
   #state: 'starting' | StartStage | 'stopping' | 'ended' = 'starting';
   #consoleUrl: string | null = null;
 
@@ -159,12 +159,6 @@ export class NodeProcess {
     const end = lines.length === 0 ? '' : `; the end of ${log}:\n  ${lines.join('\n  ')}`;
     return new KahunaError(code, `${name} ${how}${end}`);
   }
-}
-
-function deferred<T>(): { readonly promise: Promise<T>; readonly resolve: (value: T) => void } {
-  let resolve: (value: T) => void = () => undefined;
-  const promise = new Promise<T>((settle) => (resolve = settle));
-  return { promise, resolve };
 }
 
 /** The idle timeout of a socket is the one timer of Node.js that libraries of fake timers do not replace. */

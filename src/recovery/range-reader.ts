@@ -87,7 +87,7 @@ export class RangeReader {
 
   async *entries(): AsyncGenerator<Entry> {
     const { slots } = this.#source;
-    for (let slot = slots.first; slot <= slots.last; ) slot = yield* this.#keysFrom(slot);
+    for (let slot = slots.first; slot <= slots.last;) slot = yield* this.#keysFrom(slot);
     for (const { namespace, key, object, elements, isStaged } of this.#writes.values()) {
       // Only the leader knew which staged elements belong to the key.
       if (isStaged === true) this.#source.onDamage(slotOfKey(key), key);

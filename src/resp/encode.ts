@@ -249,7 +249,7 @@ export class ReplyBuffer {
     } else if (value >= 0 && value < 1_000_000_000) {
       let end = at + (value < 100 ? 2 : value < 1000 ? 3 : digitCount(value));
       const next = end;
-      for (let rest = value; end > at; ) {
+      for (let rest = value; end > at;) {
         const tenth = (rest / 10) | 0;
         scratch[--end] = ZERO + rest - tenth * 10;
         rest = tenth;

@@ -58,8 +58,8 @@ export interface LuaExports {
   readonly __indirect_function_table: WasmTable;
   __wasm_call_ctors(): void;
   emscripten_stack_init(): void;
-  stackSave(): number;
-  stackRestore(pointer: number): void;
+  emscripten_stack_get_current(): number;
+  _emscripten_stack_restore(pointer: number): void;
   setThrew(threw: number, value: number): void;
   malloc(bytes: number): number;
   free(address: number): void;
@@ -223,7 +223,7 @@ export class LuaInstance {
   }
 
   #invoke(index: number, first: number, second: number): void {
-    const stack = this.api.stackSave();
+    const stack = this.api.emscripten_stack_get_current();
     let body = this.#protectedBodies.get(index);
     if (body === undefined) {
       body = this.api.__indirect_function_table.get(index);
@@ -233,7 +233,7 @@ export class LuaInstance {
       body(first, second);
     } catch (error) {
       if (typeof error !== 'number') throw error;
-      this.api.stackRestore(stack);
+      this.api._emscripten_stack_restore(stack);
       this.api.setThrew(1, 0);
     }
   }
@@ -247,9 +247,6 @@ export class LuaInstance {
       invoke_vii: (index: number, first: number, second: number) => this.#invoke(index, first, second),
       _emscripten_throw_longjmp: (): never => {
         throw Number.POSITIVE_INFINITY;
-      },
-      emscripten_memcpy_js: (target: number, source: number, count: number) => {
-        this.u8.copyWithin(target, source, source + count);
       },
       emscripten_resize_heap: (bytes: number) => (this.#resize(bytes >>> 0) ? 1 : 0),
 

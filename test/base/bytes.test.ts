@@ -1,6 +1,6 @@
 /** Round trips against a naive reading of the definition, edges, and every cut of a whole encoding. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, ByteWriter, compareBytes, copyBytes, equalBytes } from '../../src/base/bytes.ts';
 import { crc32 } from '../../src/base/checksum.ts';
 import { varintSize } from '../../src/base/varint.ts';
@@ -13,8 +13,8 @@ const safeInteger = fc.oneof(
 );
 
 describe('bytes', () => {
-  it('comparing orders like Buffer.compare, and equality agrees with it', () => {
-    fc.assert(
+  it('comparing orders like Buffer.compare, and equality agrees with it', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 6 }), fc.uint8Array({ maxLength: 6 }), (a, b) => {
         assert.equal(Math.sign(compareBytes(a, b)), Buffer.compare(a, b));
         assert.equal(equalBytes(a, b), Buffer.compare(a, b) === 0);
@@ -22,7 +22,7 @@ describe('bytes', () => {
     );
   });
 
-  it('written values are read back in the same order', () => {
+  it('written values are read back in the same order', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('u8' as const), value: fc.nat(0xff) }),
       fc.record({ kind: fc.constant('u16' as const), value: fc.nat(0xffff) }),
@@ -31,7 +31,7 @@ describe('bytes', () => {
       fc.record({ kind: fc.constant('varint' as const), value: safeInteger }),
       fc.record({ kind: fc.constant('lengthPrefixed' as const), value: fc.uint8Array({ maxLength: 300 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const writer = new ByteWriter(0);
         for (const { kind, value } of steps) {

@@ -1,7 +1,7 @@
 /** CRC-32 against its check value, and in pieces. */
 import { strict as assert } from 'node:assert';
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32, joinedCrc32 } from '../../src/base/checksum.ts';
 
 describe('crc32', () => {
@@ -10,8 +10,8 @@ describe('crc32', () => {
     assert.equal(crc32(new Uint8Array(0)), 0);
   });
 
-  it('is the same in one piece and in several, empty ones included', () => {
-    fc.assert(
+  it('is the same in one piece and in several, empty ones included', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 8 }), { maxLength: 6 }), (pieces) => {
         const chained = pieces.reduce((seed, piece) => crc32(piece, seed), 0);
         assert.equal(chained, crc32(Buffer.concat(pieces)));
@@ -19,8 +19,8 @@ describe('crc32', () => {
     );
   });
 
-  it('is that of zlib, however long the bytes are', () => {
-    fc.assert(
+  it('is that of zlib, however long the bytes are', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), (bytes, seed) => {
         assert.equal(crc32(bytes, seed), bytes.length === 0 ? seed : zlibCrc32(bytes, seed));
       }),
@@ -33,9 +33,9 @@ describe('crc32', () => {
     assert.deepEqual([crc32(bare, 7), crc32(inHeap, 7)], [7, 7]);
   });
 
-  it('of two byte strings follows from those of both, and that of the second from the rest', () => {
+  it('of two byte strings follows from those of both, and that of the second from the rest', async () => {
     const bytes = fc.uint8Array({ maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, bytes, (first, second) => {
         const [a, b, both] = [crc32(first), crc32(second), crc32(Buffer.concat([first, second]))];
         assert.equal(joinedCrc32(a, b, second.length), both);

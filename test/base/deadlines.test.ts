@@ -1,13 +1,13 @@
 /** The heap of deadlines, against a map. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Deadlines } from '../../src/base/deadlines.ts';
 
 describe('deadlines', () => {
-  it('return exactly the due items, the earliest first, however they were set and removed', () => {
+  it('return exactly the due items, the earliest first, however they were set and removed', async () => {
     const time = fc.oneof({ weight: 5, arbitrary: fc.nat(99) }, { weight: 1, arbitrary: fc.constant(Infinity) });
     const step = fc.tuple(fc.nat(30), time, fc.nat(9));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
         const deadlines = new Deadlines<number>();
         const model = new Map<number, number>();

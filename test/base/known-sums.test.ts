@@ -1,6 +1,6 @@
 /** Checksums that follow from known ones, against computing them; and that known bytes are not read again. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32 } from '../../src/base/checksum.ts';
 import { noteSum, sumOf } from '../../src/base/known-sums.ts';
 
@@ -15,8 +15,8 @@ function memory(): Buffer {
 const range = fc.tuple(fc.nat(BYTES), fc.nat(BYTES)).map(([a, b]) => [Math.min(a, b), Math.max(a, b)] as const);
 
 describe('known checksums', () => {
-  it('give that of any range, whatever was told and asked before', () => {
-    fc.assert(
+  it('give that of any range, whatever was told and asked before', async () => {
+    await fc.assert(
       fc.property(fc.array(range, { maxLength: 8 }), fc.array(range, { maxLength: 12 }), (told, asked) => {
         const bytes = memory();
         for (const [from, to] of told) noteSum(bytes, from, to, crc32(bytes.subarray(from, to)));

@@ -1,16 +1,16 @@
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NumberMap } from '../../src/base/maps/number-map.ts';
 
 describe('a map of what is under way', () => {
-  it('does what a Map does, also where numbers share a bucket', () => {
+  it('does what a Map does, also where numbers share a bucket', async () => {
     const key = fc.oneof(
       fc.nat(40),
       fc.nat(40).map((n) => n * 16),
       fc.nat(9).map((n) => Number.MAX_SAFE_INTEGER - n * 2 ** 20),
     );
     const steps = fc.array(fc.tuple(fc.constantFrom('set', 'set', 'delete', 'get'), key, fc.nat()), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const map = new NumberMap<number>();
         const model = new Map<number, number>();

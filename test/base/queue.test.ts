@@ -1,10 +1,10 @@
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Queue } from '../../src/base/queue.ts';
 
 describe('a queue', () => {
-  it('behaves like an array that is pushed and shifted', () => {
-    fc.assert(
+  it('behaves like an array that is pushed and shifted', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.option(fc.nat(), { freq: 2 }), { maxLength: 200 }), (actions) => {
         const queue = new Queue<number>();
         const twin: number[] = [];

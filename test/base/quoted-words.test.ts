@@ -1,6 +1,6 @@
 /** Proves word splitting by golden cases (probed on redis-server as inline requests), and that quoting reads back. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { quoteWord, splitQuotedWords } from '../../src/base/quoted-words.ts';
 
 describe('base/quoted-words', () => {
@@ -29,9 +29,9 @@ describe('base/quoted-words', () => {
     });
   }
 
-  it('any words, quoted, are one line that reads back as the same words', () => {
+  it('any words, quoted, are one line that reads back as the same words', async () => {
     const word = fc.uint8Array({ maxLength: 12 }).map((bytes) => Buffer.from(bytes).toString('latin1'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 5 }), (words) => {
         const line = words.map(quoteWord).join(' ');
         assert.match(line, /^[ -~]*$/);

@@ -1,6 +1,6 @@
 /** Each schema against bytes that are spelled out, then round trips, cuts and damage of one that uses all of them. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import * as s from '../../src/base/schema.ts';
 
@@ -124,8 +124,8 @@ describe('schemas', () => {
     assertLayout(s.u8, 1, '01');
   });
 
-  it('a value is read as it was written, and every cut of its bytes is refused', () => {
-    fc.assert(
+  it('a value is read as it was written, and every cut of its bytes is refused', async () => {
+    await fc.assert(
       fc.property(samples, (sample) => {
         const bytes = s.encode(SAMPLE, sample);
         assert.deepEqual(s.decode(SAMPLE, bytes), { ...sample });
@@ -136,8 +136,8 @@ describe('schemas', () => {
     );
   });
 
-  it('damaged bytes are refused, or are the encoding of what is read', () => {
-    fc.assert(
+  it('damaged bytes are refused, or are the encoding of what is read', async () => {
+    await fc.assert(
       fc.property(samples, fc.nat(), fc.nat(255), (sample, at, byte) => {
         const bytes = s.encode(SAMPLE, sample);
         bytes[at % bytes.length] = byte;

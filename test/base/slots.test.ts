@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert';
 import calculateSlot from 'cluster-key-slot';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { slotOfKey } from '../../src/base/slots.ts';
 
 describe('hash slots', () => {
@@ -12,12 +12,12 @@ describe('hash slots', () => {
     assert.equal(slotOfKey('foo{{bar}}zap'), slotOfKey('{bar'));
   });
 
-  it('equal those of the library that clients use, for any bytes without an empty tag', () => {
+  it('equal those of the library that clients use, for any bytes without an empty tag', async () => {
     const keys = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
       fc.string({ maxLength: 20 }).map((text) => Buffer.from(`a{${text}}b`)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(keys, (bytes) => {
         const key = Buffer.from(bytes);
         fc.pre(!key.includes('{}'));

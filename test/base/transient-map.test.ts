@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TransientMap } from '../../src/base/maps/transient-map.ts';
 
 describe('a map of short-lived entries', () => {
-  it('has the entries of a Map, in the same order', () => {
+  it('has the entries of a Map, in the same order', async () => {
     const steps = fc.array(fc.tuple(fc.boolean(), fc.nat(20), fc.nat()), { minLength: 300, maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const [map, model] = [new TransientMap<number, number>(), new Map<number, number>()];
         for (const [isSet, key, value] of all) {

@@ -13,15 +13,15 @@ describe('supported systems', () => {
       assert.equal(lowest.map((version) => `>=${version}`).join(' || '), engines.node);
       assert.equal(objectionTo(system, '100.0.0'), null);
     }
-    assert.match(objectionTo('win32', '22.1.0') ?? '', /^Windows is not supported: .*WSL/);
-    assert.match(objectionTo('freebsd', '22.1.0') ?? '', /^freebsd is not supported/);
+    assert.match(objectionTo('win32', '26.1.0') ?? '', /^Windows is not supported: .*WSL/);
+    assert.match(objectionTo('freebsd', '26.1.0') ?? '', /^freebsd is not supported/);
   });
 
   describe('are checked by each program', () => {
     const processes = new Processes();
     const posingAs = (value: string): string =>
       `Object.defineProperty(process.versions, 'node', { value: '${value}' });`;
-    const version = posingAs('20.18.3');
+    const version = posingAs('24.11.0');
     /** As on a system for which LevelDB is not built. */
     const broken = `${version} process.dlopen = () => { throw new Error('an obscure failure'); };`;
 
@@ -30,7 +30,7 @@ describe('supported systems', () => {
         const refused = processes.start(name, ['--help'], { preload: broken, env: { KAHUNA_ALLOW_UNSUPPORTED: '' } });
         const told = processes.start(name, ['--help'], { preload: version, env: { KAHUNA_ALLOW_UNSUPPORTED: 'yes' } });
         assert.deepEqual([await refused.ended(), await told.ended()], [64, 0]);
-        assert.match(refused.log, new RegExp(`^${name}: Node.js 20.18.3 is not supported: .*_UNSUPPORTED=yes.*\n$`));
+        assert.match(refused.log, new RegExp(`^${name}: Node.js 24.11.0 is not supported: .*_UNSUPPORTED=yes.*\n$`));
       });
     }
 

@@ -23,7 +23,7 @@ describe('client: nodes and consumers are killed while partitions split', () => 
     const [{ redis, kahuna }] = clients;
     const from = String(await redis.call('KAHUNA.TIME'));
     const start = (i: number) =>
-      fork(CONSUMER, [String(clients[i].redis.options.port), LISTS[i], from], { execArgv: ['--import', 'tsx'] });
+      fork(CONSUMER, [String(clients[i].redis.options.port), LISTS[i], from], { execArgv: [] });
     consumers.push(...LISTS.map((_, i) => start(i)));
     const mirrored = (async () => {
       for await (const { values } of kahuna.mirror('in:')) if (values.has('in:end')) return values;

@@ -28,7 +28,7 @@ function drawn(seed: number, { zones = [''], leaderZones = '', bytesMax = 2 ** 3
 
 /** Takes steps until there is none; fails if a placement comes again. */
 function rested(start: Situation, rule = nextImprovement, seen = new Set<string>()): Situation {
-  for (let situation = start; ; ) {
+  for (let situation = start; ;) {
     const step = rule(situation);
     if (step === null) return situation;
     seen.add(JSON.stringify(situation.list.replicas));

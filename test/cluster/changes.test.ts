@@ -118,7 +118,7 @@ class World {
   }
 
   deliver(): void {
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       isMore = false;
       for (const [from, { link }] of this.nodes) {
         for (const { to, kind, payload } of link.taken()) {

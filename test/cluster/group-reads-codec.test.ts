@@ -3,7 +3,7 @@
  * are refused with a named error.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import {
@@ -87,8 +87,8 @@ describe('reads between nodes', () => {
     );
   });
 
-  it('come out as they went in, and are refused by name wherever they are cut', () => {
-    fc.assert(
+  it('come out as they went in, and are refused by name wherever they are cut', async () => {
+    await fc.assert(
       fc.property(reads, (given) => {
         const encoded = encodeReads(given);
         assert.deepEqual(readReads(encoded), given);
@@ -100,8 +100,8 @@ describe('reads between nodes', () => {
     );
   });
 
-  it('that were changed are refused by name, if they are refused', () => {
-    fc.assert(
+  it('that were changed are refused by name, if they are refused', async () => {
+    await fc.assert(
       fc.property(reads, at, mask, (given, where, change) => {
         readChanged(readReads, encodeReads(given), where, change);
       }),
@@ -140,8 +140,8 @@ describe('answers to reads between nodes', () => {
     );
   });
 
-  it('come out as they went in; cut, they are refused by name, or have fewer sub-reads', () => {
-    fc.assert(
+  it('come out as they went in; cut, they are refused by name, or have fewer sub-reads', async () => {
+    await fc.assert(
       fc.property(answers, (given) => {
         const encoded = encodeAnswers(given);
         assert.deepEqual(readReadAnswers(encoded), given);
@@ -158,8 +158,8 @@ describe('answers to reads between nodes', () => {
     );
   });
 
-  it('that were changed are refused by name, if they are refused', () => {
-    fc.assert(
+  it('that were changed are refused by name, if they are refused', async () => {
+    await fc.assert(
       fc.property(answers, at, mask, (given, where, change) => {
         readChanged(readReadAnswers, encodeAnswers(given), where, change);
       }),

@@ -23,7 +23,7 @@ describe('a search behind a busy key', () => {
   it('finds each change once and in order, with work in proportion to them', async () => {
     const { work, search } = searchIn();
     const upTo = 300_000;
-    for (let after = 0; after < upTo; ) {
+    for (let after = 0; after < upTo;) {
       const found = await search.find({ ...WATCHED, after, upTo });
       assert.ok(found.changes.every(({ timestamp }, i) => timestamp === after + 1 + i));
       assert.equal(found.upTo, after + found.changes.length);

@@ -71,7 +71,7 @@ class World {
 
   /** Delivers everything that was sent, and what is sent in answer, except to the given nodes. */
   deliver(...except: readonly number[]): void {
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       isMore = false;
       for (const [from, { link }] of this.nodes) {
         for (const sent of link.taken()) {

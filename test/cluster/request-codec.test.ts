@@ -3,7 +3,7 @@
  * error.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { readAnswer, readRequest, writeAnswer, writeRequest } from '../../src/cluster/requests/request-codec.ts';
@@ -105,8 +105,8 @@ function encode(fields: { readonly header: Header; readonly what: Pick<Job, 'cal
 }
 
 describe('request between nodes', () => {
-  it('comes out as it went in', () => {
-    fc.assert(
+  it('comes out as it went in', async () => {
+    await fc.assert(
       fc.property(header, what, (fields, work) => {
         const decoded = readRequest(encode({ header: fields, what: work }), commandOf);
         const { call: one, transaction, ...rest } = decoded;
@@ -161,8 +161,8 @@ describe('request between nodes', () => {
     assert.equal(decoded.call?.argv[1]?.toString(), 'k');
   });
 
-  it('is refused by name wherever it is cut or changed, if it is refused', () => {
-    fc.assert(
+  it('is refused by name wherever it is cut or changed, if it is refused', async () => {
+    await fc.assert(
       fc.property(
         header,
         what,
@@ -235,7 +235,7 @@ describe('answer between nodes', () => {
     assert.equal(writer.finishCopy()[8], 2);
   });
 
-  it('comes out as it went in, and is refused by name wherever it is cut', () => {
+  it('comes out as it went in, and is refused by name wherever it is cut', async () => {
     const answer = fc.record(
       {
         counter: fc.maxSafeNat(),
@@ -247,7 +247,7 @@ describe('answer between nodes', () => {
       },
       { noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(answer, (given) => {
         const writer = new ByteWriter(64);
         writeAnswer(writer, given);

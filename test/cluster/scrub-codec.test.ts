@@ -2,7 +2,7 @@
  * The messages of the scrub: decoding returns the encoded values, and invalid bytes are refused with a named error.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareBytes } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode, type Schema } from '../../src/base/schema.ts';
@@ -58,8 +58,8 @@ function refusal(work: () => unknown): string | null {
 
 function suite<T>(title: string, codec: Schema<T>, messages: fc.Arbitrary<T>): void {
   describe(title, () => {
-    it('comes out as it went in, in memory of its own', () => {
-      fc.assert(
+    it('comes out as it went in, in memory of its own', async () => {
+      await fc.assert(
         fc.property(messages, (message) => {
           const payload = encode(codec, message);
           const decoded = decode(codec, payload);
@@ -69,8 +69,8 @@ function suite<T>(title: string, codec: Schema<T>, messages: fc.Arbitrary<T>): v
       );
     });
 
-    it('is refused when it is cut anywhere, or goes on behind its end', () => {
-      fc.assert(
+    it('is refused when it is cut anywhere, or goes on behind its end', async () => {
+      await fc.assert(
         fc.property(messages, (message) => {
           const payload = encode(codec, message);
           for (let length = 0; length < payload.length; length++) {
@@ -85,8 +85,8 @@ function suite<T>(title: string, codec: Schema<T>, messages: fc.Arbitrary<T>): v
       );
     });
 
-    it('is refused, or means exactly what its bytes say, when any of them is changed', () => {
-      fc.assert(
+    it('is refused, or means exactly what its bytes say, when any of them is changed', async () => {
+      await fc.assert(
         fc.property(messages, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, at, mask) => {
           const payload = encode(codec, message);
           const position = at % payload.length;

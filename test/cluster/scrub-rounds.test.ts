@@ -3,7 +3,7 @@
  * comparison.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareBytes, equalBytes } from '../../src/base/bytes.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { type ScrubRound, ScrubRounds, rangeLeft } from '../../src/cluster/scrub/scrub-rounds.ts';
@@ -77,7 +77,7 @@ describe('rounds of the scrub', () => {
       .tuple(fc.nat(16_383), fc.nat(16_383))
       .map(([a, b]) => (a < b ? ([a, b] as const) : ([b, a] as const)));
     await fc.assert(
-      fc.asyncProperty(fc.nat(1_000), slots, fc.integer({ min: 1, max: 5_000 }), async (seed, [first, last], step) => {
+      fc.property(fc.nat(1_000), slots, fc.integer({ min: 1, max: 5_000 }), async (seed, [first, last], step) => {
         const bench = new Bench(seed, [first, last]);
         assert.equal(bench.waitMs(), MINUTE);
         await bench.time.pass(MINUTE);

@@ -3,7 +3,7 @@
  * groups.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareReplicas } from '../../src/cluster/scrub/scrub-verdict.ts';
 
 const said = (...opinions: readonly (readonly [number, string])[]) => new Map(opinions);
@@ -43,9 +43,9 @@ describe('the verdict of a scrub', () => {
     assert.deepEqual(compareReplicas(agreed, joint), { kind: 'minority', nodes: [3] });
   });
 
-  it('never blames a majority of the voters, and blames only replicas that disagree', () => {
+  it('never blames a majority of the voters, and blames only replicas that disagree', async () => {
     const opinion = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.array(opinion, { minLength: 9, maxLength: 9 }), (count, all) => {
         const voters = Array.from({ length: count }, (_, i) => i + 1);
         const opinions = new Map(all.flatMap((one, i) => (one === undefined ? [] : [[i + 1, one] as const])));

@@ -2,7 +2,7 @@
  * The topology of a cluster: it is the same on every node, contains every slot, and spreads replicas and leaders.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SLOT_COUNT } from '../../src/base/ids.ts';
 import { withNode } from '../../src/cluster/metadata/member-list.ts';
 import { firstMembers, partitionOfSlot, type Topology, topologyOf } from '../../src/cluster/topology.ts';
@@ -31,8 +31,8 @@ describe('topology', () => {
     assert.deepEqual([here.self.id, there.self.id], [1, 2]);
   });
 
-  it('gives every slot to exactly one partition', () => {
-    fc.assert(
+  it('gives every slot to exactly one partition', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 1024 }),
         fc.integer({ min: 0, max: SLOT_COUNT - 1 }),

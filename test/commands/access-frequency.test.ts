@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Accesses,
   countAfterAccess,
@@ -46,9 +46,9 @@ describe('the frequency of accesses', () => {
     }
   });
 
-  it('falls by one in each period, whatever the count', () => {
+  it('falls by one in each period, whatever the count', async () => {
     const counts = fc.oneof(fc.nat(500), fc.nat(2 ** 30 - 1));
-    fc.assert(
+    await fc.assert(
       fc.property(counts, fc.nat(100), fc.nat(5), fc.nat(300), (accessCount, factor, periodMinutes, minutes) => {
         const settings = { 'lfu-log-factor': factor, 'lfu-decay-time': periodMinutes };
         const key = { accessedAtSeconds: 0, accessCount };

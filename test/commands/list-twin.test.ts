@@ -1,6 +1,6 @@
 /** Lists against arrays, through random changes: small ones, large ones, and those whose positions have gaps. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { positionName, positionOf } from '../../src/values/collections/positions.ts';
 import { Client, showBulk } from './client.ts';
@@ -47,8 +47,8 @@ function removeFrom(twin: string[], text: string, count: number): void {
 
 describe('lists and arrays', () => {
   for (const start of [0, 150]) {
-    it(`agree on every change of a list of ${start}`, () => {
-      fc.assert(
+    it(`agree on every change of a list of ${start}`, async () => {
+      await fc.assert(
         fc.property(fc.array(change, { maxLength: 60 }), (changes) => {
           const client = new Client();
           const twin = Array.from({ length: start }, (_, i) => `e${i}`);

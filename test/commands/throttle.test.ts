@@ -1,6 +1,6 @@
 /** Scenarios, and the rate limit against a token bucket that is refilled in each millisecond. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Client } from './client.ts';
 import { goldenSuite } from './golden-suite.ts';
 
@@ -11,10 +11,10 @@ function take(client: Client, ...numbers: readonly number[]): readonly number[] 
 describe('rate limits', () => {
   goldenSuite('throttle');
 
-  it('answer as a token bucket does', () => {
+  it('answer as a token bucket does', async () => {
     const small = fc.integer({ min: 1, max: 12 });
     const calls = fc.array(fc.tuple(fc.nat(7), fc.nat(4)), { maxLength: 40, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(small, small, small, calls, (capacity, count, periodMs, steps) => {
         const client = new Client();
         // A unit consists of `periodMs` parts, of which `count` flow in per millisecond.

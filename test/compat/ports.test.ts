@@ -11,7 +11,7 @@ describe('free ports', () => {
       Object.defineProperty(process, 'pid', { value: ${Math.floor((own[0] - 17_000) / 100)} });
       const { freePorts } = await import(${JSON.stringify(new URL('../../compat/harness/ports.ts', import.meta.url))});
       console.log(JSON.stringify(await freePorts(120)));`;
-    const argv = ['--import', 'tsx', '--input-type=module', '--eval', program];
+    const argv = ['--input-type=module', '--eval', program];
     const others = JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' })) as number[];
     assert.equal(new Set([...own, ...others]).size, own.length + others.length);
   });

@@ -1,6 +1,6 @@
 /** The order in which the Helm chart replaces pods. compat/packaging/deploy tries it with a real control plane. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nextStep } from '../../deploy/helm/kahuna/rollout/plan.mjs';
 
 const NOW_MS = 100_000;
@@ -47,7 +47,7 @@ function step(pods: readonly Described[], { replicas = pods.length, generation =
 }
 
 describe('the rollout of the Helm chart', () => {
-  it('stops a running node only while all others are available, and never replaces an updated pod', () => {
+  it('stops a running node only while all others are available, and never replaces an updated pod', async () => {
     const state = fc.oneof(fc.constant('ready' as const), fc.constantFrom(...STATES));
     const pod = fc.tuple(fc.constantFrom('old', 'new'), state).map((words) => words.join(' ') as Described);
     const property = fc.property(fc.array(pod, { minLength: 3, maxLength: 5 }), (pods) => {
@@ -59,7 +59,7 @@ describe('the rollout of the Helm chart', () => {
       assert.match(pods[Number(ordinal)], action === 'delete' ? /^old (crashed|pending)$/ : /^old /);
       if (action === 'evict') assert.ok(pods.toSpliced(Number(ordinal), 1).every((one) => one.endsWith(' ready')));
     });
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 
   it('begins with the pod that is down, or else with the last one', () => {

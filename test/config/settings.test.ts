@@ -1,6 +1,6 @@
 /** Proves the settings table, reading from all sources, CONFIG GET/SET semantics, and that rewriting reads back. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { rewriteConfigFile } from '../../src/config/file.ts';
 import { helpText } from '../../src/config/describe.ts';
 import {
@@ -416,12 +416,12 @@ describe('config: sources', () => {
     }
   });
 
-  it('start settings never throw anything but SettingError', () => {
+  it('start settings never throw anything but SettingError', async () => {
     const word = fc.oneof(
       fc.string({ maxLength: 12 }),
       fc.constantFrom(...SETTING_NAMES.map((name) => `--${name}`), '--', 'f', '1gb'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 6 }), fc.string(), (args, content) => {
         try {
           readStartRequest({ arguments: args, environment: {}, readFile: readFile({ f: content }) });
@@ -559,8 +559,8 @@ describe('config: rewriting the file', () => {
     assert.equal(more, `${once}maxclients 7\n`);
   });
 
-  it('any password is one line, and reads back as itself', () => {
-    fc.assert(
+  it('any password is one line, and reads back as itself', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'grapheme', maxLength: 20 }), (password) => {
         const settings = new Settings();
         try {

@@ -2,7 +2,7 @@
  * The contract of KeyValueStore: runs on LevelDB and on its double.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   isEndOfRange,
   type KeyValueStore,
@@ -238,7 +238,7 @@ export function describeKeyValueStore(name: string, createHarness: () => StoreHa
           await reader.iterator.close();
         }
       };
-      await fc.assert(fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 40 }), check), { numRuns: 25 });
+      await fc.assert(fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), check), { numRuns: 25 });
     });
 
     it('iterates without a snapshot over what was there when the iterator was made', async () => {

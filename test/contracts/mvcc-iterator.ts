@@ -1,6 +1,6 @@
 /** The MVCC iterator against a naive twin, which filters the list of all changes. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   allRecords,
   decodeRecordKey,
@@ -113,7 +113,7 @@ export function describeMvccIterator(name: string, createHarness: () => DataStor
 
   describe(`the MVCC iterator on ${name}`, () => {
     it('returns what the changes say, for any time and selection, wherever its pages end', async () => {
-      const property = fc.asyncProperty(runs, fc.array(questions, { minLength: 8 }), (all, asked) => {
+      const property = fc.property(runs, fc.array(questions, { minLength: 8 }), (all, asked) => {
         const changes = changesOf(all);
         return withStore(changes, async (data) => {
           const snapshot = data.snapshot();

@@ -65,10 +65,6 @@ function nodeIndexOf(port: string): number {
   return port === '6379' ? 0 : Number(port) - 7001;
 }
 
-function escaped(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
-}
-
 /** Runs the tasks of KAHUNA.BACKUP in this thread. All places are one target in memory. */
 function createBackupRunner({ time }: SmallCluster): BackupRunner {
   const target = new MemoryTarget();
@@ -120,7 +116,10 @@ class Session {
     const { time } = this.#cluster;
     for (const port of options.stoppedPorts) await this.#cluster.finished(this.#nodes[nodeIndexOf(port)].close(0));
     await time.pass(options.waitMs);
-    const varying = new RegExp(`(?<!\\w)(${[...options.varying.map(escaped), ALWAYS_VARYING].join('|')})(?!\\w)`, 'g');
+    const varying = new RegExp(
+      `(?<!\\w)(${[...options.varying.map(RegExp.escape), ALWAYS_VARYING].join('|')})(?!\\w)`,
+      'g',
+    );
     const starts = [...lines.keys()].filter((i) => i === 0 || PROMPT.test(lines[i]));
     for (const [n, start] of starts.entries()) {
       const [, port = options.port, command] = PROMPT.exec(lines[start]) ?? [];
@@ -151,9 +150,9 @@ class Session {
       if (/^ *(?:\.\.\.|…)$/.test(line)) return '(?:.*\\n)*?';
       // Splitting at a capturing group leaves the varying values at the odd positions.
       const pieces = line.split(varying).map((piece, i) => {
-        if (i % 2 === 0) return escaped(piece);
+        if (i % 2 === 0) return RegExp.escape(piece);
         const known = this.#actual.get(piece);
-        if (known !== undefined && new RegExp(`^(?:${ALWAYS_VARYING})$`).test(piece)) return escaped(known);
+        if (known !== undefined && new RegExp(`^(?:${ALWAYS_VARYING})$`).test(piece)) return RegExp.escape(known);
         values.push(piece);
         return '([^\\s"]+)';
       });

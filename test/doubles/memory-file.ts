@@ -45,7 +45,7 @@ export class MemoryFile {
   write(bytes: Uint8Array, position: number): void {
     const end = position + bytes.length;
     const own = Buffer.from(bytes);
-    for (let at = position; at < end; ) {
+    for (let at = position; at < end;) {
       const sector = Math.floor(at / SECTOR_BYTES);
       const from = at - sector * SECTOR_BYTES;
       const count = Math.min(SECTOR_BYTES - from, end - at);
@@ -119,7 +119,7 @@ export class MemoryFile {
   /** The bytes [start, end) as a reader sees them, zeros beyond the end. */
   slice(start: number, end: number): Uint8Array {
     const bytes = new Uint8Array(end - start);
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const sector = Math.floor(at / SECTOR_BYTES);
       const from = at - sector * SECTOR_BYTES;
       const count = Math.min(SECTOR_BYTES - from, end - at);

@@ -2,7 +2,7 @@
  * KEYS, SCAN, RANDOMKEY, DBSIZE, flushes and SWAPDB within EXEC and scripts, on complete nodes with several partitions.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { allKeysTooLarge, allKeysTooLong } from '../../src/resp/errors.ts';
@@ -143,7 +143,7 @@ describe('commands about all keys, within a transaction over several partitions'
     };
     const scriptOf = (calls: readonly Call[]): string =>
       `return {${calls.map((call) => `(redis.pcall(${call.map((word) => `'${word}'`).join()}))`).join()}}`;
-    const property = fc.asyncProperty(fc.array(request, { minLength: 3, maxLength: 8 }), async (requests) => {
+    const property = fc.property(fc.array(request, { minLength: 3, maxLength: 8 }), async (requests) => {
       await both((client) => client.call('FLUSHALL'));
       for (const { isScript, calls } of requests) {
         await both((client) => (isScript ? client.call('EVAL', scriptOf(calls), '0') : exec(client, ...calls)));

@@ -34,7 +34,7 @@ if (process.platform === 'linux')
   describe("LevelDB's compaction thread", () => {
     it('is the only thread with a lower priority', async () => {
       const directory = mkdtempSync(join(tmpdir(), 'kahuna-priority-'));
-      const args = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM, directory];
+      const args = ['--input-type=module', '--eval', PROGRAM, directory];
       const { stdout } = await promisify(execFile)(process.execPath, args).finally(() =>
         rmSync(directory, { recursive: true }),
       );

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DirectFile, PAGE_BYTES } from '../../src/node/platform/direct-file.ts';
 
 const FILE_BYTES = 16 * PAGE_BYTES;
@@ -29,7 +29,7 @@ describe('a file with direct writes', () => {
   it('has the content of a plain file after each write', async () => {
     const sectors = (min) => fc.integer({ min, max: FILE_BYTES / 1_024 }).map((count) => 512 * count);
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(sectors(0), sectors(1))), async (writes) => {
+      fc.property(fc.array(fc.tuple(sectors(0), sectors(1))), async (writes) => {
         const { disk, write } = createFile();
         const expected = Buffer.alloc(FILE_BYTES);
         for (const [i, [position, length]] of writes.entries()) {

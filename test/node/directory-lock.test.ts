@@ -16,7 +16,7 @@ const NAMESPACE = ['--pid', '--fork', '--kill-child', '--mount-proc'];
 const hasNamespaces = spawnSync('unshare', [...NAMESPACE, 'true']).status === 0;
 
 const module = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
-const node = (script: string): string[] => [process.execPath, '--import=tsx', '--input-type=module', '-e', script];
+const node = (script: string): string[] => [process.execPath, '--input-type=module', '-e', script];
 
 /** Takes the lock, prints a line, and stays. */
 const holding = (directory: string): string[] =>

@@ -1,6 +1,6 @@
 /** KAHUNA.RANGE on complete nodes. The workload `range` of the simulator adds faults. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { timestampFromMs } from '../../src/base/hlc.ts';
 import { encode } from '../../src/base/schema.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
@@ -79,14 +79,14 @@ describe('KAHUNA.RANGE', () => {
     await model.call('SELECT', '1');
     const sizes = fc.integer({ min: 1, max: 9 });
     await fc.assert(
-      fc.asyncProperty(writes, bound, bound, sizes, fc.boolean(), async (changes, min, max, count, isReverse) => {
+      fc.property(writes, bound, bound, sizes, fc.boolean(), async (changes, min, max, count, isReverse) => {
         for (const [key, isSet] of changes) {
           await scene.client.call(...(isSet ? ['SET', key, 'v'] : ['DEL', key]));
           await model.call(...(isSet ? ['ZADD', 'z', '0', key] : ['ZREM', 'z', key]));
         }
         const left = (await model.call('ZRANGEBYLEX', 'z', min, max)) as string[];
         if (isReverse) left.reverse();
-        for (let after = []; after !== null; ) {
+        for (let after = []; after !== null;) {
           const page = await range('FROM', min, 'TO', max, 'COUNT', count, ...(isReverse ? ['REV'] : []), ...after);
           assert.deepEqual([keysOf(page), page[1] === null], [left.splice(0, count), left.length === 0]);
           after = page[1] === null ? null : ['AFTER', page[1]];

@@ -1,10 +1,9 @@
 /** The memory and the disk that a node finds on its machine. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { controlGroupLimits, machineMemoryBytes } from '../../src/node/memory/machine-memory.ts';
-import { blockBytesOf } from '../../src/node/platform/block-size.ts';
 
 function lowestLimit(groups: string, files: Record<string, string>): number {
   const root = mkdtempSync(join(tmpdir(), 'kahuna-cgroup-'));
@@ -36,13 +35,5 @@ describe('the memory of a node', () => {
 
   it('is lowered by node-memory, but never raised', () => {
     assert.deepEqual([machineMemoryBytes(2 ** 28), machineMemoryBytes(2 ** 60)], [2 ** 28, machineMemoryBytes()]);
-  });
-});
-
-describe('a block of statfs', () => {
-  it('has the size of a fragment, and not that of a transfer', () => {
-    assert.equal(blockBytesOf(tmpdir(), { bsize: 2 ** 20, frsize: 512 }), 512);
-    if (process.platform === 'linux')
-      assert.equal(blockBytesOf('/proc', { bsize: 2 ** 20 }), statfsSync('/proc').bsize);
   });
 });

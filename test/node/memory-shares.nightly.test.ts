@@ -44,7 +44,7 @@ describe('a node with little memory', () => {
         loaders[1].send('SET', RIGHT, 'x'.repeat(valueBytes));
       }
       const { time } = scene.cluster;
-      for (const endMs = time.monotonicMs() + 30_000; loaders.some(({ replies }) => replies.length < count); ) {
+      for (const endMs = time.monotonicMs() + 30_000; loaders.some(({ replies }) => replies.length < count);) {
         await time.pass(250);
         const askedMs = time.monotonicMs();
         assert.equal(typeof (await scene.ask('KAHUNA.LOCK EXTEND lock me PX 3000')), 'number');

@@ -60,6 +60,18 @@ describe('platform-disk', () => {
     assert.equal(nodeDisk.space(join(directory, 'absent')), null);
   });
 
+  it('counts blocks in the size of a fragment, and not in that of a transfer', () => {
+    const { statfsSync } = fs;
+    Object.assign(fs, { statfsSync: () => ({ bsize: 2 ** 20, frsize: 512, blocks: 10, bavail: 4 }) });
+    syncBuiltinESMExports();
+    try {
+      assert.deepEqual(nodeDisk.space(directory), { totalBytes: 5_120, freeBytes: 2_048 });
+    } finally {
+      Object.assign(fs, { statfsSync });
+      syncBuiltinESMExports();
+    }
+  });
+
   it('fills a new file in short steps until that is urgent', async () => {
     const path = join(directory, 'segment');
     const shares = [];

@@ -11,7 +11,7 @@ const BOUND_MS = 60_000;
 
 /** Rounds of the event loop until the condition holds. */
 async function until(condition: () => boolean): Promise<void> {
-  for (const startedMs = performance.now(); !condition(); ) {
+  for (const startedMs = performance.now(); !condition();) {
     if (performance.now() - startedMs > BOUND_MS) throw new Error(`the condition did not hold within ${BOUND_MS} ms`);
     await new Promise((resolve) => setImmediate(resolve));
   }

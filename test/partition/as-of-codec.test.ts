@@ -2,7 +2,7 @@
  * The messages between a node that makes a point-in-time read and the partitions.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import { FOUND_KEYS, KEYS_AT, OBJECTS_AT, PAGE_AT } from '../../src/partition/records/past/as-of-codec.ts';

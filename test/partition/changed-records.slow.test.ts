@@ -32,7 +32,7 @@ const now = (leader: TestLeader): number => leader.applier.state.lastTimestamp;
 /** The number of changes in a round of the archive, and its cost. */
 async function archiveRound(busy: BusyLeader, interval: Interval) {
   const total = { changes: 0, entries: 0, ticks: 0 };
-  for (let cursor = changeCursorAt(0); cursor.slot <= busy.leader.slots.last; ) {
+  for (let cursor = changeCursorAt(0); cursor.slot <= busy.leader.slots.last;) {
     const { reply, entries, ticks } = await busy.count(
       backupChangesSpec,
       encode(CHANGE_REQUEST, { ...interval, cursor }),
@@ -169,7 +169,7 @@ async function archived(leader: TestLeader, interval: Interval, lists: ChangeLis
   const { slots, applier } = leader;
   const source = { snapshot, slots, state: applier.state, slotOf: leader.slotOf, wallAheadMs: 0 };
   const lines = new Set<string>();
-  for (let cursor = changeCursorAt(0); cursor.slot <= slots.last; ) {
+  for (let cursor = changeCursorAt(0); cursor.slot <= slots.last;) {
     const page = await readChangePage(source, { ...interval, cursor }, lists);
     for (const { key, subkey, body } of entriesIn(page.entries)) {
       const { kind, timestamp } = decodeChange(body);

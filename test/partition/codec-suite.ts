@@ -4,7 +4,7 @@
  * meaning.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import * as s from '../../src/base/schema.ts';
 
@@ -59,8 +59,8 @@ export function describeCodecs(what: string, cases: readonly Case[]): void {
         assert.equal(golden.toString('hex'), hex);
       });
 
-      it('comes out as it went in', () => {
-        fc.assert(
+      it('comes out as it went in', async () => {
+        await fc.assert(
           fc.property(any, (bytes) => {
             assert.ok(again(bytes).equals(bytes));
           }),
@@ -74,7 +74,7 @@ export function describeCodecs(what: string, cases: readonly Case[]): void {
         assert.throws(() => again(Buffer.concat([golden, Buffer.of(0)])), KahunaError);
       });
 
-      it('that was changed is refused with a named error, or keeps its meaning when encoded again', () => {
+      it('that was changed is refused with a named error, or keeps its meaning when encoded again', async () => {
         for (let at = 0; at < golden.length; at++) {
           for (let byte = 0; byte < 256; byte++) {
             refusedOrSame(
@@ -83,7 +83,7 @@ export function describeCodecs(what: string, cases: readonly Case[]): void {
             );
           }
         }
-        fc.assert(
+        await fc.assert(
           fc.property(any, fc.nat(), fc.integer({ min: 1, max: 255 }), (bytes, place, mask) => {
             if (bytes.length === 0) return;
             const at = place % bytes.length;
@@ -93,8 +93,8 @@ export function describeCodecs(what: string, cases: readonly Case[]): void {
         );
       });
 
-      it('of any bytes is read or refused by name', () => {
-        fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => refusedOrSame(again, bytes)));
+      it('of any bytes is read or refused by name', async () => {
+        await fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => refusedOrSame(again, bytes)));
       });
     });
   }

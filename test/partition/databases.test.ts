@@ -2,7 +2,7 @@
  * The meaning of database numbers after swaps, now and at earlier timestamps: compared with a list of all states.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   afterSwap,
   type Databases,
@@ -34,9 +34,9 @@ describe('database numbers', () => {
     assert.deepEqual([twice?.namedAt[0], twice?.namedAt[3], twice?.namedAt[1]], [20, 20, 0]);
   });
 
-  it('mean at each timestamp what they meant then', () => {
+  it('mean at each timestamp what they meant then', async () => {
     const pairs = fc.array(fc.tuple(fc.nat(15), fc.nat(15)), { maxLength: 32 });
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, fc.nat(330), (swaps, at) => {
         const states = history(swaps);
         const now = states.at(-1) ?? UNSWAPPED;

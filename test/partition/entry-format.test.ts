@@ -3,7 +3,7 @@
  * fixed.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import {
@@ -133,9 +133,9 @@ function check(entry: Uint8Array, { timeMs, lastTimestamp, counts, ops, answers 
 }
 
 describe('log entry', () => {
-  it('holds the changes of its batch, and none that were undone', () => {
+  it('holds the changes of its batch, and none that were undone', async () => {
     const batch = new Batch();
-    fc.assert(
+    await fc.assert(
       fc.property(content, fc.array(op, { maxLength: 3 }), (kept, undone) => {
         fill(batch, { ...kept, answers: [] });
         const position = batch.position;
@@ -149,9 +149,9 @@ describe('log entry', () => {
     );
   });
 
-  it('stays as it is when its batch is used again', () => {
+  it('stays as it is when its batch is used again', async () => {
     const batch = new Batch();
-    fc.assert(
+    await fc.assert(
       fc.property(content, content, (first, second) => {
         fill(batch, first);
         const entry = batch.encode();
@@ -163,9 +163,9 @@ describe('log entry', () => {
     );
   });
 
-  it('is refused by name wherever it is cut or changed, if it is refused', () => {
+  it('is refused by name wherever it is cut or changed, if it is refused', async () => {
     const batch = new Batch();
-    fc.assert(
+    await fc.assert(
       fc.property(content, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (kept, place, mask, isCut) => {
         fill(batch, kept);
         const entry = batch.encode();
@@ -186,9 +186,9 @@ describe('log entry', () => {
     );
   });
 
-  it('is found in the ledger by the ids of its answers, with the very replies', () => {
+  it('is found in the ledger by the ids of its answers, with the very replies', async () => {
     const batch = new Batch();
-    fc.assert(
+    await fc.assert(
       fc.property(content, (kept) => {
         fill(batch, kept);
         const entry = batch.encode();

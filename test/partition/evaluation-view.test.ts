@@ -5,7 +5,7 @@
  */
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LogIndex } from '../../src/base/ids.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
@@ -247,7 +247,7 @@ function restore(model: Model, from: Model): void {
 describe('evaluation view', () => {
   it('agrees with plain maps: kept, rolled back, undone, replayed and unloaded', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(evaluation, { maxLength: 12 }), async (evaluations) => {
+      fc.property(fc.array(evaluation, { maxLength: 12 }), async (evaluations) => {
         const { data } = await TestLeader.create();
         const bench = new Bench(data);
         const model: Model = new Map();

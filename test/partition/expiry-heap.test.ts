@@ -2,7 +2,7 @@
  * The expiry heap against a list that is searched.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { ExpiryHeap } from '../../src/partition/leader/expiry/expiry-heap.ts';
 
@@ -32,7 +32,7 @@ function drain(heap: ExpiryHeap, nowMs: number): string[] {
 }
 
 describe('expiry heap', () => {
-  it('returns every expired key once, and no other', () => {
+  it('returns every expired key once, and no other', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('set' as const), key: fc.nat(KEYS - 1), inMs: fc.nat(50) }),
       fc.record({ kind: fc.constant('remove' as const), key: fc.nat(KEYS - 1) }),
@@ -40,7 +40,7 @@ describe('expiry heap', () => {
       fc.record({ kind: fc.constant('pass' as const), ms: fc.nat(30) }),
       fc.record({ kind: fc.constant('compact' as const) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const keys = Array.from({ length: KEYS }, (_, i) => new ResidentKey(0, `k${i}`));
         const heap = heapOver(keys);
@@ -67,8 +67,8 @@ describe('expiry heap', () => {
     );
   });
 
-  it('gives out keys in the order of their times', () => {
-    fc.assert(
+  it('gives out keys in the order of their times', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 1_000 }), { maxLength: 60 }), (times) => {
         const keys = times.map((_, i) => new ResidentKey(0, `${i}`));
         const heap = heapOver(keys);

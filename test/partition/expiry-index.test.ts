@@ -1,6 +1,6 @@
 /** The position of a record in the expiry index, against the decoded record. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { carriedAnswersRecord } from '../../src/partition/records/carried-answers.ts';
 import { EXPIRY_INDEX } from '../../src/partition/records/expiry-index.ts';
 import { NO_ENTRY } from '../../src/storage/data/indexes/types.ts';
@@ -25,13 +25,15 @@ function firstOf(...times: readonly number[]): number {
 }
 
 describe('the expiry index', () => {
-  it('has a string at its time of expiry', () => {
-    fc.assert(fc.property(text, time, (value, ms) => positionOf(KEY, encodeKeyRecord(value, ms)) === firstOf(ms)));
+  it('has a string at its time of expiry', async () => {
+    await fc.assert(
+      fc.property(text, time, (value, ms) => positionOf(KEY, encodeKeyRecord(value, ms)) === firstOf(ms)),
+    );
   });
 
-  it('has a small hash at the first expiry of the key and its fields', () => {
+  it('has a small hash at the first expiry of the key and its fields', async () => {
     const fields = fc.array(fc.tuple(text, text, time), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, fields, time, (state, given, ms) => {
         const entries = given.map(([name, value, at], i) => [`${i} ${name}`, withFieldExpiry(value, at)] as const);
         const record = encodeKeyRecord(pack('hash', state, entries, 0), ms);
@@ -40,8 +42,8 @@ describe('the expiry index', () => {
     );
   });
 
-  it('has each field of a large hash at its own time', () => {
-    fc.assert(
+  it('has each field of a large hash at its own time', async () => {
+    await fc.assert(
       fc.property(text, time, (value, ms) => {
         const stored = ms === 0 ? `\x00${value}` : `\x01${storedPayload(withFieldExpiry(value, ms))}`;
         assert.equal(positionOf(ELEMENT, Buffer.from(stored, 'latin1')), firstOf(ms));
@@ -49,8 +51,8 @@ describe('the expiry index', () => {
     );
   });
 
-  it('has no page of a string, even if it begins like a key record', () => {
-    fc.assert(
+  it('has no page of a string, even if it begins like a key record', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(0, 1, 5), fc.constantFrom(0, 1), fc.uint8Array(), (type, flags, rest) => {
         assert.equal(positionOf(encodePageKey(KEY, 0), Uint8Array.of(type, flags, ...rest)), NO_ENTRY);
       }),

@@ -1,6 +1,6 @@
 /** Scans cost what they return, because they use the index of names, and their pages stay exact. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NAME_LISTS_MAX } from '../../src/partition/limits.ts';
 import { LISTED_NAMES_MAX } from '../../src/partition/records/indexed-names.ts';
 import { drainPromises } from '../doubles/stepping.ts';
@@ -215,7 +215,7 @@ describe('scans', () => {
       'exec',
     );
     const steps = fc.array(fc.tuple(kind, key, fc.integer({ min: 1, max: 4 })), { maxLength: 30, size: 'max' });
-    const property = fc.asyncProperty(steps, fc.boolean(), async (taken, isIndexed) => {
+    const property = fc.property(steps, fc.boolean(), async (taken, isIndexed) => {
       const db = await Scanned.with();
       const { leader } = db;
       if (!isIndexed) leader.data.indexes.read = () => null;

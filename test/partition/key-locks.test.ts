@@ -3,7 +3,7 @@
  * releasing, both agree on the participants that may lock, read and change a key.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { type KeyLock, KeyLocks, type Participant, transactionName } from '../../src/partition/records/key-locks.ts';
 import type { Intent, LockMode } from '../../src/partition/records/transaction-messages.ts';
@@ -104,8 +104,8 @@ function agree(locks: KeyLocks, twin: Twin): void {
 }
 
 describe('key locks', () => {
-  it('agree with a plain list of holders on every key, after any locks and releases', () => {
-    fc.assert(
+  it('agree with a plain list of holders on every key, after any locks and releases', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const locks = new KeyLocks();
         const twin = new Twin();

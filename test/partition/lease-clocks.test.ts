@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LeaseClocks } from '../../src/partition/evaluate/leases/lease-clocks.ts';
 import { REPEAT_WITHIN_MS } from '../../src/partition/evaluate/leases/refused-renewals.ts';
 import { dataCommandsByName } from '../../src/commands/index.ts';
@@ -42,8 +42,8 @@ function check(steps): void {
 }
 
 describe('the clock of a lock', () => {
-  it('never goes back, and catches up once no write waits', () => {
-    fc.assert(fc.property(fc.array(STEP, { maxLength: 40, size: 'max' }), check), { numRuns: 2_000 });
+  it('never goes back, and catches up once no write waits', async () => {
+    await fc.assert(fc.property(fc.array(STEP, { maxLength: 40, size: 'max' }), check), { numRuns: 2_000 });
   });
 
   it('does not go back when a transaction has stopped that of the same name in another namespace', () => {

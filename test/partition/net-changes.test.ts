@@ -1,6 +1,6 @@
 /** The net changes of a batch of entries, compared with applying every change in the order of the log. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Batch } from '../../src/partition/evaluate/batch.ts';
 import { CHANGE_OPS } from '../../src/partition/records/changes/entry-changes.ts';
 import { decodeEntry } from '../../src/partition/records/entry-format.ts';
@@ -60,8 +60,8 @@ function resultOf(changes: readonly RecordChange[]) {
 }
 
 describe('the net changes of entries', () => {
-  it('have the same result as all changes, and index each record that one of those creates', () => {
-    fc.assert(
+  it('have the same result as all changes, and index each record that one of those creates', async () => {
+    await fc.assert(
       fc.property(drawnEntries, (drawn) => {
         const entries = encode(drawn);
         const all = entries.flatMap((data) => decodeEntry(data).records);

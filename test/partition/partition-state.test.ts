@@ -2,7 +2,7 @@
  * The state of a partition besides its records: the effects of an entry on it, and its encoding.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import { CARRIED_ANSWERS, cutRun, joinRuns } from '../../src/partition/records/carried-answers.ts';
@@ -93,7 +93,7 @@ describe('partition state', () => {
     );
   });
 
-  it('comes out of its bytes, and damaged ones are refused by name', () => {
+  it('comes out of its bytes, and damaged ones are refused by name', async () => {
     const number = fc.maxSafeNat();
     const numbers = fc.array(number, { minLength: NAMESPACE_COUNT, maxLength: NAMESPACE_COUNT });
     const state = fc.record(
@@ -116,7 +116,7 @@ describe('partition state', () => {
       },
       { noNullPrototype: true },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(state, fc.nat(), fc.integer({ min: 1, max: 255 }), fc.boolean(), (given, place, mask, isCut) => {
         const bytes = encodePartitionState(given);
         assert.deepEqual(decodePartitionState(bytes), given);
@@ -134,7 +134,7 @@ describe('partition state', () => {
     );
   });
 
-  it('has the same bytes when it is encoded behind another one, whatever has changed', () => {
+  it('has the same bytes when it is encoded behind another one, whatever has changed', async () => {
     const change = fc.constantFrom<Partial<DecodedEntry>>(
       {},
       { countChanges: [{ counter: 2, change: 3 }] },
@@ -144,7 +144,7 @@ describe('partition state', () => {
       { holds: { floor: 7, passed: 3, revision: 9 } },
     );
     const entries = fc.array(fc.record({ change, timeMs: fc.nat(), lastTimestamp: fc.maxSafeNat() }));
-    fc.assert(
+    await fc.assert(
       fc.property(entries, (given) => {
         const encoder = new PartitionStateEncoder();
         let state = emptyPartitionState(MEMBERS);

@@ -2,7 +2,7 @@
  * Partition time: the time that a leader reads, and the lower bound for the next leader.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PartitionTime } from '../../src/partition/partition-time.ts';
 
 const START_MS = 1_700_000_000_000;
@@ -199,14 +199,14 @@ describe('partition time', () => {
     assert.equal(time.now(), START_MS + 4_010);
   });
 
-  it('never falls, and does not run ahead of the former leader, over any chain of leaders that hear each other', () => {
+  it('never falls, and does not run ahead of the former leader, over any chain of leaders that hear each other', async () => {
     const step = fc.record({
       passMs: fc.integer({ min: 0, max: 5_000 }),
       what: fc.constantFrom('read', 'hear', 'lead', 'stepWall'),
       node: fc.integer({ min: 0, max: 2 }),
       byMs: fc.integer({ min: -100_000, max: 100_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const world = new World();
         const clocks = [0, 1, 2].map((i) => new Clocks(world, 1, [0, 40_000, -40_000][i], i * 777));

@@ -1,5 +1,5 @@
 /** Messages of change feeds between nodes and partitions. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   CHANGES_PAGE,
   CHANGES_SINCE,

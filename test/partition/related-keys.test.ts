@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { slotOfKey, tagOfSlot } from '../../src/base/slots.ts';
 import { spanAcross } from '../../src/cluster/rebalancing/relation-table.ts';
 import { RelatedKeys } from '../../src/partition/evaluate/relations/related-keys.ts';
@@ -18,9 +18,9 @@ function spansOf(...requests: readonly (readonly string[])[]) {
 }
 
 describe('the keys that requests use together', () => {
-  it('forbid exactly the splits that would separate the keys of a request within the partition', () => {
+  it('forbid exactly the splits that would separate the keys of a request within the partition', async () => {
     const slots = fc.array(fc.nat(SLOT_MAX + 5), { maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.record({ slots, isRecording: fc.boolean() }), { maxLength: 5 }), (requests) => {
         const related = new RelatedKeys({ slots: { first: 0, last: SLOT_MAX } });
         for (const [i, request] of requests.entries()) {

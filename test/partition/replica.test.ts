@@ -185,7 +185,7 @@ class Group {
   }
 
   async pass(ms: number): Promise<void> {
-    for (const endMs = this.nowMs + ms; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + ms; this.nowMs < endMs;) {
       this.nowMs += TICK_MS;
       this.replica.tickRaft();
       if (this.#wakeAtMs <= this.nowMs) {

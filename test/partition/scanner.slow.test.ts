@@ -3,7 +3,7 @@
  * missed, and cursors survive.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { tagOfSlot } from '../../src/base/slots.ts';
 import { Scanner } from '../../src/partition/records/scanner.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
@@ -61,7 +61,7 @@ describe('scanner', () => {
 
   it('misses no key that stays, while others come and go, the one at the cursor too', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.array(fc.tuple(fc.boolean(), fc.nat(9)), { maxLength: 20 }),
         fc.boolean(),

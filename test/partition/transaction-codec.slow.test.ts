@@ -2,7 +2,7 @@
  * The messages between coordinators and partitions, and the records of transactions.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decode, encode } from '../../src/base/schema.ts';
 import { PARTS_ANSWER, PARTS_REQUEST } from '../../src/partition/records/collection-parts.ts';

@@ -1,5 +1,5 @@
 /** fast-check arbitraries for well-formed messages, configuration changes and configurations. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { encodeConfChange } from '../../src/raft/conf-codec.ts';
 import { draftMessage } from '../../src/raft/messages.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES } from '../../src/raft/types.ts';

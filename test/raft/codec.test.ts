@@ -3,7 +3,7 @@
  * codec's own error, never with another one.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { decodeMessage, encodeMessage } from '../../src/raft/codec.ts';
@@ -39,8 +39,8 @@ const CODECS = [
 ];
 
 describe('raft codec', () => {
-  it('a message comes back the same, from any offset in a larger buffer', () => {
-    fc.assert(
+  it('a message comes back the same, from any offset in a larger buffer', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(20), (m, offset) => {
         const bytes = encoded(m);
         const frame = Buffer.alloc(offset + bytes.length + 7, 0xee);
@@ -59,12 +59,12 @@ describe('raft codec', () => {
     assert.deepEqual(decoded.entries[0]?.data, Uint8Array.of(1, 2, 3));
   });
 
-  it('a change and a configuration come back the same', () => {
-    fc.assert(
+  it('a change and a configuration come back the same', async () => {
+    await fc.assert(
       fc.property(confChange, (change) => assert.deepEqual(decodeConfChange(encodeConfChange(change)), change)),
       RUNS,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(confState(true), (conf) => assert.deepEqual(decodeConfState(encodeConfState(conf)), conf)),
       RUNS,
     );
@@ -78,9 +78,9 @@ describe('raft codec', () => {
     assert.equal(constants[0], entry.data);
   });
 
-  it('one writer serves many messages', () => {
+  it('one writer serves many messages', async () => {
     const writer = new ByteWriter(8);
-    fc.assert(
+    await fc.assert(
       fc.property(message, (m) => {
         writer.reset();
         encodeMessage(m, writer);
@@ -91,8 +91,8 @@ describe('raft codec', () => {
   });
 
   for (const { name, decode, bytes } of CODECS) {
-    it(`a ${name} that is truncated anywhere, or has extra bytes, is refused`, () => {
-      fc.assert(
+    it(`a ${name} that is truncated anywhere, or has extra bytes, is refused`, async () => {
+      await fc.assert(
         fc.property(bytes, (whole) => {
           for (let length = 0; length < whole.length; length++) assert.ok(!isTaken(decode, whole.subarray(0, length)));
           assert.ok(!isTaken(decode, Uint8Array.of(...whole, 0)));
@@ -101,12 +101,12 @@ describe('raft codec', () => {
       );
     });
 
-    it(`a ${name} with changed bytes is decoded or refused with the codec's error`, () => {
+    it(`a ${name} with changed bytes is decoded or refused with the codec's error`, async () => {
       const change = fc.record({
         at: fc.nat(),
         value: fc.oneof(fc.constantFrom(0, 1, 2, 0x7f, 0x80, 0xff), fc.nat(255)),
       });
-      fc.assert(
+      await fc.assert(
         fc.property(bytes, fc.array(change, { minLength: 1, maxLength: 4 }), (whole, changes) => {
           const broken = whole.slice();
           for (const { at, value } of changes) if (broken.length > 0) broken[at % broken.length] = value;
@@ -116,8 +116,8 @@ describe('raft codec', () => {
       );
     });
 
-    it(`random bytes are not decoded as a ${name}`, () => {
-      fc.assert(
+    it(`random bytes are not decoded as a ${name}`, async () => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 120 }), (noise) => void isTaken(decode, noise)),
         { numRuns: 800 },
       );

@@ -3,7 +3,7 @@
  * in no other way, never loops, and never answers in another node's name.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AssertionFailure } from '../../src/base/assert.ts';
 import { FORGOTTEN } from '../../src/base/ids.ts';
 import { RaftCore } from '../../src/raft/core.ts';
@@ -178,8 +178,8 @@ describe('raft core', () => {
     ['follower', follower],
     ['leader', leader],
   ] as const) {
-    it(`a ${name} handles any sequence of messages, or stops at a violated rule`, () => {
-      fc.assert(
+    it(`a ${name} handles any sequence of messages, or stops at a violated rule`, async () => {
+      await fc.assert(
         fc.property(fc.array(near, { maxLength: 12 }), (messages) => {
           const core = create();
           try {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RaftCore } from '../../src/raft/core.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { ENTRY_TYPES, MESSAGE_TYPES, type Message } from '../../src/raft/types.ts';
@@ -33,9 +33,9 @@ function exchange(cores: readonly RaftCore[]): void {
 }
 
 describe('voters that time out at the same moment', () => {
-  it('elect a leader in the next term, without another timeout', () => {
+  it('elect a leader in the next term, without another timeout', async () => {
     const logLengths = fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(logLengths, (lengths) => {
         const cores = survivors(lengths);
         for (const core of cores) core.campaign();

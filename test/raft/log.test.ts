@@ -1,6 +1,6 @@
 /** Compares the log in memory, with its compaction and its record of durable entries, with an array of all entries. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CoreLog } from '../../src/raft/log.ts';
 import { BLANK_CONF } from '../../src/raft/membership.ts';
 import { ENTRY_TYPES } from '../../src/raft/types.ts';
@@ -131,8 +131,8 @@ function run(log: CoreLog, twin: NaiveLog, one: Command, term: number): void {
 }
 
 describe('raft log', () => {
-  it('holds the same entries as an array, and reports as durable only what is on the disk', () => {
-    fc.assert(
+  it('holds the same entries as an array, and reports as durable only what is on the disk', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 80 }), (commands) => {
         const log = emptyLog();
         const twin = new NaiveLog();

@@ -4,7 +4,7 @@
  * found by trying all subsets.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   BLANK_CONF,
   isJoint,
@@ -42,8 +42,8 @@ function quorums(conf: ConfState): number[] {
 }
 
 describe('raft membership', () => {
-  it('any two majorities of consecutive configurations share a node', () => {
-    fc.assert(
+  it('any two majorities of consecutive configurations share a node', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
         const membership = new Membership(0, { ...BLANK_CONF, voters: [1, 2, 3] });
         let index = 0;
@@ -61,8 +61,8 @@ describe('raft membership', () => {
     );
   });
 
-  it('the history follows truncation and compaction of the log', () => {
-    fc.assert(
+  it('the history follows truncation and compaction of the log', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 10 }), fc.nat(12), fc.nat(12), (changes, cut, compact) => {
         const membership = new Membership(0, { ...BLANK_CONF, voters: [1, 2, 3] });
         const confs = [membership.conf];

@@ -2,7 +2,7 @@
  * The arithmetic of majorities against a slow and simple model.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ConfState } from '../../src/raft/types.ts';
 import { jointVote, majorityIndex, majorityOf, majorityVote } from '../../src/raft/quorum.ts';
 import { Tracker } from '../../src/raft/tracker.ts';
@@ -40,8 +40,8 @@ describe('raft quorum', () => {
     assert.deepEqual([1, 2, 3, 4, 5, 6, 7].map(majorityOf), [1, 2, 2, 3, 3, 4, 4]);
   });
 
-  it('majorityIndex is the greatest value that more than half reach', () => {
-    fc.assert(
+  it('majorityIndex is the greatest value that more than half reach', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 9 }), fc.array(fc.nat(20), { maxLength: 3 }), (values, rest) => {
         // Values behind `count` in the scratch array belong to other computations.
         assert.equal(majorityIndex([...values, ...rest], values.length), naiveMajorityIndex(values));
@@ -50,8 +50,8 @@ describe('raft quorum', () => {
     );
   });
 
-  it('a vote is won, lost or pending exactly if the open answers cannot change that', () => {
-    fc.assert(
+  it('a vote is won, lost or pending exactly if the open answers cannot change that', async () => {
+    await fc.assert(
       fc.property(voters, voters, votes, (incoming, outgoing, answers) => {
         assert.equal(jointVote(incoming, outgoing, answers), naiveOutcome([incoming, outgoing], answers));
         assert.equal(majorityVote(incoming, answers), naiveOutcome([incoming], answers));
@@ -60,9 +60,9 @@ describe('raft quorum', () => {
     );
   });
 
-  it('a committed index is held by a majority of each half of a joint configuration', () => {
+  it('a committed index is held by a majority of each half of a joint configuration', async () => {
     const matches = fc.array(fc.nat(30), { minLength: 8, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(voters, voters, matches, matches, (incoming, outgoing, match, rounds) => {
         fc.pre(incoming.length > 0);
         const conf: ConfState = { voters: incoming, votersOutgoing: outgoing, learners: [], learnersNext: [] };

@@ -122,7 +122,7 @@ export class ScenarioGroup {
 
   /** Takes Readys, ends flushes and delivers messages among `ids` until nothing moves. */
   stabilize(ids: readonly number[]): void {
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false;
       for (const id of ids) {
         const node = this.node(id);

@@ -37,7 +37,7 @@ function carry(messages: readonly Message[], queue: Message[]): void {
 }
 
 function settle(): void {
-  for (let isMoving = true; isMoving; ) {
+  for (let isMoving = true; isMoving;) {
     isMoving = false;
     const queue: Message[] = [];
     for (const core of cores) {

@@ -1,6 +1,6 @@
 /** Proves the encoder by golden bytes in both protocols, and encoder and decoder against each other. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DecodeError, decodeReplies, ReplyDecoder } from '../../src/resp/decode.ts';
 import { formatDouble } from '../../src/resp/double.ts';
 import { BY_REFERENCE_BYTES_MIN, encodeReply, REPLY_DEPTH_MAX, ReplyBuffer } from '../../src/resp/encode.ts';
@@ -123,11 +123,11 @@ describe('resp/encode: buffering', () => {
     assert.equal(output.takeBuffer().toString(), '$5\r\nother\r\n');
   });
 
-  it('arrays of many strings, short, long and with others between, are those strings one by one', () => {
+  it('arrays of many strings, short, long and with others between, are those strings one by one', async () => {
     const text = fc.nat(300).map((size) => 'x'.repeat(size));
     const long = fc.constantFrom('y'.repeat(5_000), 'z'.repeat(BY_REFERENCE_BYTES_MIN));
     const item = fc.oneof({ weight: 30, arbitrary: text }, { weight: 1, arbitrary: long }, fc.constant(7));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(item, { maxLength: 200 }), (items) => {
         const each = items.map((one) => (typeof one === 'number' ? `:${one}\r\n` : `$${one.length}\r\n${one}\r\n`));
         assert.equal(encodeReply(items, 2).toString('latin1'), `*${items.length}\r\n${each.join('')}`);
@@ -135,8 +135,8 @@ describe('resp/encode: buffering', () => {
     );
   });
 
-  it('output of any size and mixture comes out intact', () => {
-    fc.assert(
+  it('output of any size and mixture comes out intact', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(40_000), { maxLength: 12 }), fc.nat(5), (sizes, takeEvery) => {
         const output = new ReplyBuffer();
         const taken: Uint8Array[] = [];
@@ -188,8 +188,8 @@ describe('resp/double', () => {
   for (const [value, text] of golden)
     it(`${value} is printed as ${text}`, () => assert.equal(formatDouble(value), text));
 
-  it('every double reads back as itself', () => {
-    fc.assert(
+  it('every double reads back as itself', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true }), (value) => {
         const text = formatDouble(value).replace('inf', 'Infinity');
         assert.ok(Object.is(Number(text), value), text);
@@ -217,8 +217,8 @@ const wireReply = fc.letrec<{ reply: Reply }>((tie) => ({
 })).reply;
 
 describe('resp/decode', () => {
-  it('reads back what the encoder wrote, wherever it is cut', () => {
-    fc.assert(
+  it('reads back what the encoder wrote, wherever it is cut', async () => {
+    await fc.assert(
       fc.property(fc.array(wireReply, { maxLength: 4 }), fc.nat(20), (replies, step) => {
         const bytes = Buffer.concat(replies.map((reply) => encodeReply(reply, 3)));
         const decoder = new ReplyDecoder();
@@ -272,10 +272,10 @@ describe('resp/decode', () => {
       assert.throws(() => decodeReplies(bytes.subarray(0, cut)), DecodeError);
   });
 
-  it('refuses nesting without bound, and never fails otherwise than by its own error', () => {
+  it('refuses nesting without bound, and never fails otherwise than by its own error', async () => {
     assert.throws(() => new ReplyDecoder().push(Buffer.from('*1\r\n'.repeat(100_000))), DecodeError);
     const char = fc.constantFrom(...'*$+-:_#,(!=%~>|\r\n0123456789tfx');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(char, { maxLength: 40 }), (chars) => {
         try {
           new ReplyDecoder().push(Buffer.from(chars.join('')));

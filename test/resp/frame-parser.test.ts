@@ -1,7 +1,7 @@
 /** redis-parser behind the guard: which frames it gets, what it must never do with them, and the shortcut in front of it. */
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import RedisParser from 'redis-parser';
 import { Pieces } from '../../src/base/buffer-piece.ts';
 import { FrameParser } from '../../src/resp/frame-parser.ts';
@@ -64,14 +64,14 @@ describe('resp/frame-parser', () => {
     assert.equal(timers.mock.callCount(), 0);
   });
 
-  it('the shortcut gives the arguments that redis-parser gives', () => {
+  it('the shortcut gives the arguments that redis-parser gives', async () => {
     const byte = fc.oneof(fc.constantFrom(...'\r\n$*09'), fc.nat(255).map(String.fromCharCode));
     const text = (minLength: number, maxLength: number) => fc.string({ unit: byte, minLength, maxLength, size: 'max' });
     const words = fc.array(fc.oneof(text(0, 12), text(0, 150)), { minLength: 1, maxLength: 12, size: 'max' });
     const names = new RequestNames();
     const parser = new FrameParser(names);
     const counts = { taken: 0, declined: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(words, byte, text(2, 2), text(0, 5), (argv, afterCr, argumentEnd, neighbour) => {
         const frame = frameOf(argv, `\r${afterCr}`, argumentEnd);
         const around = Buffer.from(neighbour, 'latin1');

@@ -1,10 +1,10 @@
 /** Proves the glob matcher by golden cases (probed on Redis), and against a recursive twin written after the C source. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileGlob, matchesGlob, prefixOfGlob } from '../../src/resp/glob.ts';
 
 describe('resp/glob', () => {
-  it('matches the same texts after it has shortened long classes and runs of stars', () => {
+  it('matches the same texts after it has shortened long classes and runs of stars', async () => {
     const text = (maxLength: number) => fc.string({ unit: fc.constantFrom(...'abc^-*]\\\0\xff'), maxLength });
     const property = fc.property(
       fc.constantFrom('[', '[^', '*[', '*'),
@@ -16,10 +16,10 @@ describe('resp/glob', () => {
         assert.equal(compileGlob(pattern)(key), matchesGlob(pattern, key));
       },
     );
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 
-  it('finds a prefix that every match has', () => {
+  it('finds a prefix that every match has', async () => {
     const patterns = ['user:*', 'a?b', 'a[bc]', 'a\\*b*', 'a\\', '*a', 'abc'];
     assert.deepEqual(patterns.map(prefixOfGlob), ['user:', 'a', 'a', 'a*b', 'a', '', 'abc']);
     const text = fc.string({ unit: fc.constantFrom(...'ab*?[]\\'), maxLength: 4 });
@@ -28,7 +28,7 @@ describe('resp/glob', () => {
       text,
       (glob, key) => !matchesGlob(glob, key) || key.startsWith(prefixOfGlob(glob)),
     );
-    fc.assert(property, { numRuns: 5_000 });
+    await fc.assert(property, { numRuns: 5_000 });
   });
 
   const golden: readonly (readonly [string, string, boolean])[] = [
@@ -88,10 +88,10 @@ describe('resp/glob', () => {
     assert.equal(matchesGlob('\xc0', '\xe0', options), false);
   });
 
-  it('agrees with the recursive twin', () => {
+  it('agrees with the recursive twin', async () => {
     const pattern = fc.array(fc.constantFrom(...'*?[]^-\\abAB\xe9'), { maxLength: 8 }).map((chars) => chars.join(''));
     const text = fc.array(fc.constantFrom(...'abAB]-\xe9\\'), { maxLength: 8 }).map((chars) => chars.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, text, fc.boolean(), (p, t, ignoreCase) => {
         assert.equal(matchesGlob(p, t, { ignoreCase }), twin(p, t, ignoreCase));
         assert.equal(compileGlob(p, { ignoreCase })(t), twin(p, t, ignoreCase));

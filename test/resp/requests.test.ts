@@ -3,7 +3,7 @@
  * byte by byte, cut at every position, paused at every request, and mutated at random.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   ARGUMENT_COUNT_MAX,
   INLINE_BYTES_MAX,
@@ -322,8 +322,8 @@ describe('resp/requests: random input', () => {
   const argument = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value).toString('latin1'));
   const request = fc.array(argument, { minLength: 1, maxLength: 5 });
 
-  it('complete frames are delivered, wherever the input is cut', () => {
-    fc.assert(
+  it('complete frames are delivered, wherever the input is cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(request, { maxLength: 20 }),
         fc.array(fc.nat(2000), { maxLength: 8 }),
@@ -339,13 +339,13 @@ describe('resp/requests: random input', () => {
     );
   });
 
-  it('mutated frames give requests or a ProtocolError, never anything else, the same whole and byte by byte', () => {
+  it('mutated frames give requests or a ProtocolError, never anything else, the same whole and byte by byte', async () => {
     const mutation = fc.tuple(
       fc.nat(),
       fc.constantFrom(...'*$\r\n0129-+ "\'\0x\xffp'),
       fc.constantFrom('set', 'insert', 'delete'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(request, { minLength: 1, maxLength: 4 }),
         fc.array(mutation, { maxLength: 6 }),

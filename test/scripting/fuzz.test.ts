@@ -3,7 +3,7 @@
  * Unpacking returns the packed value.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost, encode, ScriptClient } from './script-client.ts';
 import { TEST_SEED } from '../support/seed.ts';
@@ -24,7 +24,7 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
     fc.string({ unit: fc.constantFrom(...'%*+-?[]()^$.abf01'), maxLength: 20 }),
   );
 
-  it('bytes as data, formats, patterns and programs @slow', () => {
+  it('bytes as data, formats, patterns and programs @slow', async () => {
     const script = `
       for i = 1, #ARGV do
         local a, b = ARGV[i], ARGV[i % #ARGV + 1]
@@ -37,7 +37,7 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
         pcall(cjson.encode, {a, [b] = a, {[a] = 1}}) pcall(cmsgpack.pack, {a, [b] = a}, a)
       end
       return #ARGV`;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(bytes, { minLength: 1, maxLength: 8 }), (words) => {
         assert.equal(encode(client.eval(script, [], words)), `:${words.length}\r\n`);
       }),
@@ -45,8 +45,8 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
     );
   });
 
-  it('error texts of any bytes are one line', () => {
-    fc.assert(
+  it('error texts of any bytes are one line', async () => {
+    await fc.assert(
       fc.property(bytes, (text) => {
         for (const script of [
           'error(ARGV[1])',
@@ -62,7 +62,7 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
     );
   });
 
-  it('JSON and MessagePack read back what they wrote', () => {
+  it('JSON and MessagePack read back what they wrote', async () => {
     const value: fc.Arbitrary<unknown> = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 4 },
@@ -73,7 +73,7 @@ describe(`library functions stand any input (SEED=${TEST_SEED})`, () => {
         fc.dictionary(fc.string({ minLength: 1, maxLength: 5 }), tie('value'), { maxKeys: 4, noNullPrototype: true }),
       ),
     })).value;
-    fc.assert(
+    await fc.assert(
       fc.property(value, (data) => {
         const text = Buffer.from(JSON.stringify(data)).toString('latin1');
         const reply = client.eval(

@@ -3,7 +3,7 @@
  * engine, and after each a fingerprint of everything that a script can see is compared with that of a fresh engine.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ScriptHost } from '../../src/scripting/host.ts';
 import { createTestHost, encode, ScriptClient } from './script-client.ts';
 
@@ -176,8 +176,8 @@ describe('scripts leave nothing behind', function () {
     }
   });
 
-  it('after any sequence of attacks @slow', () => {
-    fc.assert(
+  it('after any sequence of attacks @slow', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...ATTACKS), { minLength: 1, maxLength: 6 }), (scripts) => {
         const client = clientOf(host);
         // Two scripts in one program, each protected, so that a later one can use the effects of an earlier one.

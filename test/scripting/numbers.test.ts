@@ -1,6 +1,6 @@
 /** Numbers as C prints and converts them. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatG } from '../../src/resp/double.ts';
 import { formatArgument, toInteger32, toInteger64 } from '../../src/scripting/numbers.ts';
 
@@ -37,8 +37,8 @@ describe('numbers of scripts', () => {
     for (const [value, precision, text] of rows) assert.equal(formatG(value, precision), text);
   });
 
-  it('%.17g reads back as the same number', () => {
-    fc.assert(
+  it('%.17g reads back as the same number', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
         assert.ok(Object.is(Number(formatG(value, 17)), value));
       }),

@@ -3,7 +3,7 @@
  * included. Lua's matcher is the native `string.find` of a bare state, without the guards that choose between the two.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Lua, STATUS, TYPE } from '../../src/scripting/lua.ts';
 import { CAPTURE_MARKS, estimateSteps, Matcher, PatternError } from '../../src/scripting/pattern.ts';
 import { loadLuaModule } from '../../src/scripting/wasm.ts';
@@ -73,7 +73,7 @@ describe('pattern matcher', () => {
     return ['nil'];
   }
 
-  it('agrees with Lua on any pattern', () => {
+  it('agrees with Lua on any pattern', async () => {
     const item = fc.constantFrom(
       'a',
       'b',
@@ -131,7 +131,7 @@ describe('pattern matcher', () => {
     const subject = fc
       .array(fc.constantFrom('a', 'b', 'c', 'A', '1', ' ', '(', ')', '.', '-', '\xe9', '\0'), { maxLength: 12 })
       .map((letters) => letters.join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(subject, pattern, (text, items) => {
         // Without special characters `find` does not look at the pattern as one.
         if (!/[\^$*+?.([%-]/.test(items)) return;

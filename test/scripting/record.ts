@@ -2,7 +2,7 @@
  * Writes golden/replies.json: the replies of a real Redis 7.0 to the cases.
  *
  *   redis-server --port 7999 --save '' &
- *   node --import tsx test/scripting/record.ts 7999
+ *   node test/scripting/record.ts 7999
  */
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -179,7 +179,7 @@ describe('the console', () => {
     await cluster.must('MSET', ...all.flatMap((name) => [name, 'v']));
     const list = async (): Promise<unknown[]> => {
       const seen: unknown[] = [];
-      for (let cursor = '0'; cursor !== undefined; ) {
+      for (let cursor = '0'; cursor !== undefined;) {
         const page = await view(`keys?cursor=${cursor}`);
         assert.ok(page.tables[0].rows.length < 200);
         seen.push(...page.tables[0].rows.map(([name]) => name));

@@ -53,7 +53,7 @@ export class StallMeter {
     socket.write(encoded(request));
     let stallMs = 0;
     // The log entry is applied after the reply, so the node must also have become idle.
-    for (let lastMs = cpuMs(pid, this.#thread), idleCount = 0; idleCount < 3; ) {
+    for (let lastMs = cpuMs(pid, this.#thread), idleCount = 0; idleCount < 3;) {
       await this.#probe.call('PING');
       await pause(3);
       const nowMs = cpuMs(pid, this.#thread);

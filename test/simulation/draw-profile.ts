@@ -31,7 +31,7 @@ export function planOf(profile: Profile): Plan {
   const random = new SeededRandom(profile.seed).fork('plan');
   const plan: PlannedStrike[] = [];
   if (profile.faults.length === 0) return plan;
-  for (let atMs = 0; ; ) {
+  for (let atMs = 0; ;) {
     atMs += -Math.log(1 - random.float()) * profile.faultGapMs;
     if (atMs >= profile.faultTimeMs) return plan;
     plan.push({ atMs: Math.round(atMs), fault: random.pick(profile.faults), seed: random.u32() });

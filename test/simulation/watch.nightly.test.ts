@@ -22,7 +22,7 @@ describe('a seed that never ends', function () {
     [`${10 * GRACE_MS}, 1`, 'it takes more than'],
   ]) {
     it(`is reported when ${reason} …, with the command that replays it`, async () => {
-      const argv = ['--import', 'tsx', '--input-type=module', '--eval', programOf(limits)];
+      const argv = ['--input-type=module', '--eval', programOf(limits)];
       const child = spawn(process.execPath, argv, { timeout: GRACE_MS });
       let told = '';
       child.stdout.on('data', (chunk: Buffer) => {

@@ -1,5 +1,5 @@
 /** Mocha loads this file before the tests, in each of its processes (see "mocha" in package.json). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Context } from 'mocha';
 import { TEST_SEED } from './seed.ts';
 import { selectTests } from './selection.ts';
@@ -18,10 +18,7 @@ export const mochaHooks = {
     startMs = performance.now();
     const root = this.runnable().parent;
     if (root !== undefined && speed !== 'any') selectTests(root, speed);
-    // Mocha loads a file as CommonJS if it can, and otherwise as an ES module, which gets another copy of each module.
-    (await import('fast-check')).configureGlobal({ seed: TEST_SEED });
     await loadHashes();
-    await (await import('../../src/base/hashes.ts')).loadHashes();
   },
   afterAll(this: Context): void {
     const tookMs = performance.now() - startMs;

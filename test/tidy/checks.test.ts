@@ -1,6 +1,6 @@
 /** The rules that make the checks repeatable, and that divide the tests by their speed. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Suite, Test } from 'mocha';
 import { TEST_SEED } from '../support/seed.ts';
 import { selectTests } from '../support/selection.ts';

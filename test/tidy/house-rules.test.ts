@@ -128,9 +128,7 @@ describe('house rules', () => {
       readonly packages: Record<string, Partial<Manifest>>;
     };
     for (const kind of ['dependencies', 'devDependencies'] as const) {
-      const loose = Object.entries(manifest[kind]).filter(
-        ([, version]) => !/^(npm:typescript@)?[0-9]+\.[0-9]+\.[0-9]+$/.test(version),
-      );
+      const loose = Object.entries(manifest[kind]).filter(([, version]) => !/^[0-9]+\.[0-9]+\.[0-9]+$/.test(version));
       assert.deepEqual(loose, []);
       assert.deepEqual(lock.packages['']?.[kind], manifest[kind], 'npm install renews package-lock.json');
     }

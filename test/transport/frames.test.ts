@@ -1,6 +1,6 @@
 /** Frames: read whole, cut anywhere, and damaged anywhere. Chunks are overwritten after each call, as the platform may. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteWriter } from '../../src/base/bytes.ts';
 import { crc32 } from '../../src/base/checksum.ts';
 import { KahunaError } from '../../src/base/errors.ts';
@@ -53,8 +53,8 @@ const message = fc.record(
 const frames = fc.array(fc.array(message, { maxLength: 4 }), { maxLength: 6 });
 
 describe('frames', () => {
-  it('come out as they went in, however the stream is cut', () => {
-    fc.assert(
+  it('come out as they went in, however the stream is cut', async () => {
+    await fc.assert(
       fc.property(frames, fc.array(fc.nat(), { maxLength: 30 }), (sent, cuts) => {
         const stream = Buffer.concat(sent.map(frameOf));
         assert.deepEqual(read(stream, cuts), sent.flat());

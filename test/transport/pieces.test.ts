@@ -1,6 +1,6 @@
 /** Long messages in pieces: whole, cut anywhere, interleaved, mutated, too long; and links that break in the middle. */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32 } from '../../src/base/checksum.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { MESSAGE_BYTES_MAX, OPEN_MESSAGES_MAX, PIECE_BYTES, WINDOW_BYTES_FIRST } from '../../src/transport/limits.ts';
@@ -51,8 +51,8 @@ function read(pieces: readonly Uint8Array[]): Buffer[] {
 }
 
 describe('a message in pieces', () => {
-  it('comes out as it went in, however its bytes lie and wherever it is cut', () => {
-    fc.assert(
+  it('comes out as it went in, however its bytes lie and wherever it is cut', async () => {
+    await fc.assert(
       fc.property(
         fc.nat(500),
         fc.array(fc.nat(), { maxLength: 6 }),
@@ -92,7 +92,7 @@ describe('a message in pieces', () => {
     );
   });
 
-  it('is refused if a piece is lost, doubled, exchanged or changed', () => {
+  it('is refused if a piece is lost, doubled, exchanged or changed', async () => {
     const pieces = piecesOf(1, slicesOf(1_000), 100);
     const [first, second, ...rest] = pieces as [Buffer, Buffer, ...Buffer[]];
     const refused = (given: readonly Uint8Array[]): void => {
@@ -103,7 +103,7 @@ describe('a message in pieces', () => {
     refused([first, second, second, ...rest]);
     refused([first, first, second, ...rest]);
     refused([first, rest[0] as Buffer, second, ...rest.slice(1)]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(), fc.integer({ min: 1, max: 255 }), (piece, place, flip) => {
         const damaged = pieces.map((one) => Buffer.from(one));
         const target = damaged[piece % damaged.length] as Buffer;

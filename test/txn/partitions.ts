@@ -334,7 +334,7 @@ export class Partitions implements TransactionHost {
 
   /** Ends ticks, and commits and applies entries, in all partitions, until no work is left. */
   async settle(): Promise<void> {
-    for (let quiet = 0, before = -1; quiet < 4; ) {
+    for (let quiet = 0, before = -1; quiet < 4;) {
       let isOpen = false;
       for (const leader of this.byGroup.values()) {
         leader.leaderState.nextSlice();

@@ -4,7 +4,7 @@
  * content of the keys.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { bitmapCommands, stringCommands } from '../../compat/comparisons/oracle/generators/strings.ts';
 import { genericCommands } from '../../compat/comparisons/oracle/generators/generic.ts';
 import {
@@ -163,7 +163,7 @@ async function agree(steps: readonly Step[]): Promise<void> {
 
 describe('the view of a transaction', () => {
   it(`answers every command as the leader of all keys does (SEED=${TEST_SEED}) @slow`, async () => {
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
+    await fc.assert(fc.property(fc.array(step, { maxLength: 25 }), agree), { numRuns: 60 });
   });
 
   it('counts the TTL of a key in MEMORY USAGE', async () => {

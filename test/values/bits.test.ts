@@ -1,6 +1,6 @@
 /** Bit operations on both forms of a string against strings of '0' and '1'. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/in-steps.ts';
 import {
   BIT_OPERATIONS,
@@ -32,8 +32,8 @@ function bitsOf(bytes: Uint8Array): string {
 }
 
 describe('bits', () => {
-  it('are read and set one by one', () => {
-    fc.assert(
+  it('are read and set one by one', async () => {
+    await fc.assert(
       fc.property(
         content,
         fc.nat({ max: 3 * PAGE_BYTES * 8 }),
@@ -59,8 +59,8 @@ describe('bits', () => {
     assert.notEqual(setBit(value, 9, 0), value);
   });
 
-  it('are counted and found in any range', () => {
-    fc.assert(
+  it('are counted and found in any range', async () => {
+    await fc.assert(
       fc.property(content, fc.nat(), fc.nat(), (bytes, a, b) => {
         const total = bytes.length * 8;
         const near = (n: number): number => (n % 2 === 0 ? n % (total + 1) : Math.max(0, total - (n % 100)));
@@ -78,7 +78,7 @@ describe('bits', () => {
     );
   });
 
-  it('combine as their definition says, shorter sources padded with zeros', () => {
+  it('combine as their definition says, shorter sources padded with zeros', async () => {
     const union = (bytes: readonly number[]): number => bytes.reduce((a, b) => a | b, 0);
     const byteOf: Readonly<Record<Exclude<BitOperation, 'NOT'>, (bytes: readonly number[]) => number>> = {
       AND: (bytes) => bytes.reduce((a, b) => a & b),
@@ -89,7 +89,7 @@ describe('bits', () => {
       ANDOR: ([first = 0, ...others]) => first & union(others),
       ONE: (bytes) => union(bytes.map((byte, at) => byte & ~union(bytes.toSpliced(at, 1)))),
     };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...BIT_OPERATIONS.filter((operation) => operation !== 'NOT')),
         fc.array(content, { minLength: 1, maxLength: 4 }),
@@ -103,7 +103,7 @@ describe('bits', () => {
       ),
       { numRuns: 70 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(content, (bytes) => {
         assert.ok(
           toBytes(atOnce(bitOperation('NOT', [stringFromBytes(bytes)]))).equals(
@@ -115,12 +115,12 @@ describe('bits', () => {
     );
   });
 
-  it('hold integers of any width at any offset', () => {
+  it('hold integers of any width at any offset', async () => {
     const field = fc.record({
       offset: fc.oneof(fc.nat({ max: 100 }), fc.integer({ min: PAGE_BYTES * 8 - 70, max: PAGE_BYTES * 8 + 70 })),
       width: fc.integer({ min: 1, max: 64 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(content, field, fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }), (bytes, at, number) => {
         const { offset, width } = at;
         const padded = bitsOf(bytes).padEnd(offset + width, '0');

@@ -1,6 +1,6 @@
 /** Values as blobs: golden bytes, every kind of value intact, cut, mutated, and nothing kept of the bytes read. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteReader, ByteWriter } from '../../src/base/bytes.ts';
 import { KahunaError } from '../../src/base/errors.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
@@ -121,8 +121,8 @@ describe('value blobs', () => {
     }
   });
 
-  it('of any bytes are read or refused by name', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => refusesOrAgrees(bytes, 'any bytes')));
+  it('of any bytes are read or refused by name', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => refusesOrAgrees(bytes, 'any bytes')));
   });
 
   it('are estimated at no less than they take, and long ones at little more', () => {

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { withSlot } from '../../src/base/subrecord-ids.ts';
 import { withIds } from '../../src/values/stored-ids.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../src/base/errors.ts';
 import {
   assembleValue,
@@ -260,8 +260,8 @@ describe('stored values', () => {
     assert.equal(sparse.pages[1], ZERO_PAGE);
   });
 
-  it('survive random strings in one form only', () => {
-    fc.assert(
+  it('survive random strings in one form only', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 300 }),
         fc.oneof(fc.constant(0), fc.integer({ min: 1 })),
@@ -374,7 +374,7 @@ describe('pages of values', () => {
     assert.ok(typeof read !== 'string' && 'pages' in read && read.pages[0] === ZERO_PAGE);
   });
 
-  it('follow a value through any changes', () => {
+  it('follow a value through any changes', async () => {
     const change = fc.oneof(
       fc.record({
         kind: fc.constant('set' as const),
@@ -384,7 +384,7 @@ describe('pages of values', () => {
       fc.record({ kind: fc.constant('delete' as const), length: fc.constant(0) }),
       fc.record({ kind: fc.constant('sequence' as const), length: fc.constantFrom(0, 3, 70, 200) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 8 }), (changes) => {
         const pages = new Map<number, Uint8Array>();
         let value: Value | undefined;

@@ -1,6 +1,6 @@
 /** Collections in memory against plain maps, through random changes; and the order in which they are scanned. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeKeyRecord } from '../../src/values/codec.ts';
 import { ElementTable, ORDER_END } from '../../src/values/collections/element-table.ts';
 import {
@@ -30,8 +30,8 @@ const changes = fc.array(fc.tuple(name, fc.option(payload, { nil: undefined })),
 const byName = ([a]: readonly [string, string], [b]: readonly [string, string]): number => (a < b ? -1 : a > b ? 1 : 0);
 
 describe('a small collection', () => {
-  it('holds what a map holds, in the order in which it was added, and leaves the one before alone', () => {
-    fc.assert(
+  it('holds what a map holds, in the order in which it was added, and leaves the one before alone', async () => {
+    await fc.assert(
       fc.property(changes, (all) => {
         const twin = new Map<string, string>();
         let packed = emptyCollection('hash');
@@ -53,8 +53,8 @@ describe('a small collection', () => {
     );
   });
 
-  it('of a sorted type stands in the order of its names', () => {
-    fc.assert(
+  it('of a sorted type stands in the order of its names', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(name, value)), (all) => {
         let packed = emptyCollection('list');
         for (const [key, value] of all) packed = packed.with(key, value);
@@ -80,8 +80,8 @@ describe('a small collection', () => {
 });
 
 describe('elements that end', () => {
-  it('have their value and their time, whatever both are', () => {
-    fc.assert(
+  it('have their value and their time, whatever both are', async () => {
+    await fc.assert(
       fc.property(value, time, (text, fieldExpiresAtMs) => {
         const ending = withFieldExpiry(text, fieldExpiresAtMs);
         assert.deepEqual([valueOf(ending), fieldExpiryOf(ending)], [text, fieldExpiresAtMs]);
@@ -91,8 +91,8 @@ describe('elements that end', () => {
     );
   });
 
-  it('are counted in small and large hashes alike, also after changes were taken back', () => {
-    fc.assert(
+  it('are counted in small and large hashes alike, also after changes were taken back', async () => {
+    await fc.assert(
       fc.property(changes, changes, (all, undone) => {
         const twin = new Map<string, string>();
         let packed = emptyCollection('hash');
@@ -157,7 +157,7 @@ describe('the table of elements', () => {
       const tables = [new ElementTable(hashSeed), new ElementTable(hashSeed)] as const;
       for (const table of tables) for (const key of staying) table.set(key, '');
       const met = new Map<string, number>();
-      for (let next = 0; next < ORDER_END; ) {
+      for (let next = 0; next < ORDER_END;) {
         // Two replicas, one of which once held more elements.
         const table = tables[random.u32() % 2] ?? tables[0];
         const page = table.page(next, 1 + (random.u32() % 20));

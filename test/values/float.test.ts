@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   LONG_DOUBLE_MAX,
   ZERO,
@@ -43,8 +43,8 @@ describe('long doubles', () => {
     }
   });
 
-  it('print the same digits again when their own text is read', () => {
-    fc.assert(
+  it('print the same digits again when their own text is read', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.nat({ max: 10 ** 9 }), (whole, fraction) => {
         const parsed = parseLongDouble(`${whole}.${fraction}`);
         assert.ok(parsed !== undefined && typeof parsed !== 'string');
@@ -56,8 +56,8 @@ describe('long doubles', () => {
     );
   });
 
-  it('give a double back that they were read from', () => {
-    fc.assert(
+  it('give a double back that they were read from', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 1, max: 1e300, noNaN: true }), (number) => {
         // All of its digits: `String` omits some, which may cause a second rounding (below).
         const parsed = parseLongDouble(number < 1e21 ? number.toFixed(52) : BigInt(number).toString());
@@ -73,8 +73,8 @@ describe('long doubles', () => {
     assert.equal(toDouble(parsed), 1.8421798202127889e205);
   });
 
-  it('add in either order, and a number and its negative make zero', () => {
-    fc.assert(
+  it('add in either order, and a number and its negative make zero', async () => {
+    await fc.assert(
       fc.property(finite, finite, (a, b) => {
         assert.deepEqual(addLongDoubles(a, b), addLongDoubles(b, a));
         assert.equal(addLongDoubles(a, negateLongDouble(a))?.mantissa, 0n);
@@ -82,8 +82,8 @@ describe('long doubles', () => {
     );
   });
 
-  it('compare as numbers do', () => {
-    fc.assert(
+  it('compare as numbers do', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true }), fc.double({ noNaN: true }), (a, b) => {
         const left = parseLongDouble(String(a).replace('I', 'i'));
         const right = parseLongDouble(String(b).replace('I', 'i'));

@@ -1,6 +1,6 @@
 /** The grants of a lock, compared with a plain list, and their stored pages. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { assembleValue, changedPages, decodeKeyRecord } from '../../src/values/codec.ts';
 import { Grants, NO_GRANTS, pageNumberOf } from '../../src/values/locks/grants.ts';
 import { type Grant, Lock } from '../../src/values/locks/lock.ts';
@@ -50,7 +50,7 @@ function mustEqual(grants: Grants, list: readonly Grant[]): void {
 }
 
 describe('the grants of a lock', () => {
-  it('behave as a list, and are read as they were written', () => {
+  it('behave as a list, and are read as they were written', async () => {
     const step = fc.tuple(fc.constantFrom('add', 'add', 'renew', 'remove', 'lapse'), fc.integer({ min: 1, max: 60 }));
     const property = fc.property(fc.array(step, { maxLength: 12, size: 'max' }), (steps) => {
       const stored = new Stored();
@@ -82,7 +82,7 @@ describe('the grants of a lock', () => {
         assert.deepEqual(stored.load(), lock);
       }
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   it('keep the bytes of their pages, and the page of each owner', () => {

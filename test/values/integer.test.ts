@@ -1,6 +1,6 @@
 /** 64-bit integers against plain bigints, and the strictness of Redis's string2ll. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -32,11 +32,11 @@ function expected(value: bigint): Int64 | undefined {
 }
 
 describe('64-bit integers', () => {
-  it('are read from their text', () => {
-    fc.assert(fc.property(bigint64, (value) => assert.equal(parseBoth(String(value)), expected(value))));
+  it('are read from their text', async () => {
+    await fc.assert(fc.property(bigint64, (value) => assert.equal(parseBoth(String(value)), expected(value))));
   });
 
-  it('are nothing else than Redis reads', () => {
+  it('are nothing else than Redis reads', async () => {
     const refused = [
       '',
       '-',
@@ -57,7 +57,7 @@ describe('64-bit integers', () => {
     for (const text of [...refused, '-9223372036854775809', '99999999999999999999', '1'.repeat(21), '-01']) {
       assert.equal(parseBoth(text), undefined, text);
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ maxLength: 22 }), (text) => {
         const isInteger = /^(0|-?[1-9][0-9]*)$/.test(text);
         assert.equal(parseBoth(text), isInteger ? expected(BigInt(text)) : undefined);
@@ -65,8 +65,8 @@ describe('64-bit integers', () => {
     );
   });
 
-  it('add, multiply and negate within 64 bits, and are a bigint only beyond 2^53', () => {
-    fc.assert(
+  it('add, multiply and negate within 64 bits, and are a bigint only beyond 2^53', async () => {
+    await fc.assert(
       fc.property(bigint64, bigint64, (a, b) => {
         const left = int64(a) ?? 0;
         const right = int64(b) ?? 0;

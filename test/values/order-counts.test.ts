@@ -55,7 +55,7 @@ class Model {
     const snapshot = [...this.present].sort();
     for (const { from, to, recount } of blocks) {
       const left = snapshot.filter((key) => key >= from && key <= to);
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         const read = left.splice(0, 300);
         isDone = read.length === 0;
         recount.read({ length: read.length, at: (index) => read[index] ?? '' });

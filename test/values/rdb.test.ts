@@ -1,6 +1,6 @@
 /** Redis's dump format: what is written is read again; what is damaged is refused, whatever the damage. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/in-steps.ts';
 import { isMalformed } from '../../src/values/rdb/malformed.ts';
 import { FOOTER_BYTES, FORMS } from '../../src/values/rdb/format.ts';
@@ -111,8 +111,8 @@ describe('a dump', () => {
     for (const sum of [whole, inParts]) assert.equal(Buffer.from(sum.digest()).readBigUInt64LE(), 0xe9c6d914c4b8d9can);
   });
 
-  it('holds the texts that were written, as texts, in a listpack or in an intset', () => {
-    fc.assert(
+  it('holds the texts that were written, as texts, in a listpack or in an intset', async () => {
+    await fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (texts) => {
         assert.deepEqual([...readListpack(packed(texts))], texts);
         const writer = new DumpWriter(FORMS.list, 0);
@@ -123,7 +123,7 @@ describe('a dump', () => {
         assert.deepEqual(contentOf(dump), texts);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), { minLength: 1 }),
         (numbers) => {
@@ -134,7 +134,7 @@ describe('a dump', () => {
     );
   });
 
-  it('of any bytes is read or refused', () => {
+  it('of any bytes is read or refused', async () => {
     const form = fc.constantFrom(...Object.values(FORMS), 8, 255);
     const start = fc.oneof(
       fc.array(text, { maxLength: 6 }).map((texts) => packed(texts)),
@@ -142,7 +142,7 @@ describe('a dump', () => {
       fc.uint8Array({ maxLength: 40 }),
     );
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(form, start, damage, fc.boolean(), (number, content, damages, isText) => {
         const writer = new DumpWriter(number, 0);
         if (isText) writer.blob(content);

@@ -1,6 +1,6 @@
 /** Scores as bytes and as texts. Replies of a real Redis to odd texts: commands/golden/sorted-sets.txt. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatG } from '../../src/resp/double.ts';
 import { parseScore, parseScoreBound, scoreOf, scorePayload, sortedScore } from '../../src/values/score.ts';
 
@@ -18,7 +18,7 @@ describe('a score', () => {
     ]);
   });
 
-  it('has a text that sorts as it does', () => {
+  it('has a text that sorts as it does', async () => {
     const hex = (score: number): string => Buffer.from(sortedScore(scorePayload(score)), 'latin1').toString('hex');
     assert.deepEqual([0, -0, 1, -2.5].map(hex), [
       '8000000000000000',
@@ -27,7 +27,7 @@ describe('a score', () => {
       '3ffbffffffffffff',
     ]);
     const score = fc.oneof(fc.double({ noNaN: true }), fc.constantFrom(0, -0, 1, -1, Infinity, -Infinity));
-    fc.assert(
+    await fc.assert(
       fc.property(score, score, (a, b) => {
         const [first, second] = [sortedScore(scorePayload(a)), sortedScore(scorePayload(b))];
         assert.equal(first < second, a < b);
@@ -36,8 +36,8 @@ describe('a score', () => {
     );
   });
 
-  it('comes back from its bytes and from its digits', () => {
-    fc.assert(
+  it('comes back from its bytes and from its digits', async () => {
+    await fc.assert(
       fc.property(fc.double({ noNaN: true }), (score) => {
         assert.ok(Object.is(scoreOf(scorePayload(score)), score));
         const text = Math.abs(score) === Infinity ? (score > 0 ? 'inf' : '-inf') : String(score);

@@ -1,6 +1,6 @@
 /** Updates of sequences, between allocations, restores and round trips through the stored form. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { assembleValue, changedPages, decodeKeyRecord } from '../../src/values/codec.ts';
 import { sequenceDescriptor } from '../../src/values/sequences/descriptor.ts';
 import { ANSWERS_PER_PAGE } from '../../src/values/sequences/idempotency.ts';
@@ -36,12 +36,12 @@ function reserved(sequence: Sequence, count: bigint, id: string | null): Exclude
 }
 
 describe('an updated sequence', () => {
-  it('repeats no value, except in the same answer to the same id', () => {
+  it('repeats no value, except in the same answer to the same id', async () => {
     const number = fc.bigInt({ min: -60n, max: 60n });
     const increment = fc.constantFrom(-3n, -1n, 1n, 2n, 5n);
     const change = fc.record({ increment, max: fc.option(number), after: number }, { requiredKeys: [] });
     const steps = fc.array(fc.tuple(change, fc.constantFrom(null, 'a', 'bb', 'ccc')), { maxLength: 20, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(increment, steps, (direction, calls) => {
         let sequence = createSequence({ start: 0n, increment: direction, max: null }, NOW_MS);
         let latest = 0n;

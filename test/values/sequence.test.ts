@@ -2,7 +2,7 @@
  * Allocation against a simple model that remembers everything; the bounds of the idempotency window one by one.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { INT64_MAX, INT64_MIN } from '../../src/values/integer.ts';
 import {
   ANSWERS_PER_PAGE,
@@ -35,7 +35,7 @@ function filled(
 }
 
 describe('sequences', () => {
-  it('allocate as a twin does that forgets nothing', () => {
+  it('allocate as a twin does that forgets nothing', async () => {
     const call = fc.record({
       count: fc.oneof(fc.constant(null), fc.bigInt({ min: 1n, max: 5n })),
       id: fc.oneof(fc.constant(null), fc.constantFrom('a', 'b', 'c', 'd')),
@@ -46,7 +46,7 @@ describe('sequences', () => {
       increment: fc.constantFrom(1n, 3n),
       max: fc.constantFrom(null, 20n),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(parameters, fc.array(call, { maxLength: 30 }), (given, calls) => {
         let sequence = createSequence(given, START_MS);
         let current = given.start;
@@ -116,9 +116,9 @@ describe('sequences', () => {
     assert.equal(next(full, 'more', START_MS + IDEMPOTENCY_RETENTION_MS).value, BigInt(IDEMPOTENCY_IDS_MAX) + 1n);
   });
 
-  it('give one answer to an id within the retention, whatever comes and goes meanwhile', () => {
+  it('give one answer to an id within the retention, whatever comes and goes meanwhile', async () => {
     const call = fc.record({ id: fc.nat({ max: 400 }), waitMs: fc.nat({ max: 20_000 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(call, { minLength: 1500, maxLength: 1500 }), (calls) => {
         let sequence = createSequence(COUNTING, START_MS);
         let nowMs = START_MS;

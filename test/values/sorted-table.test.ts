@@ -64,7 +64,7 @@ describe('the sorted table', () => {
     const table = new SortedTable();
     for (const takesFirst of [true, false, true]) {
       for (let i = 0; i < 1_000; i++) table.set(nameOf(5_000 + i), '');
-      for (; table.size > 0; ) table.delete(table.nameAt(takesFirst ? 0 : table.size - 1));
+      for (; table.size > 0;) table.delete(table.nameAt(takesFirst ? 0 : table.size - 1));
       assert.equal(table.get(nameOf(5_000)), undefined);
       assert.equal(table.countBelow(nameOf(9_000)), 0);
     }

@@ -1,6 +1,6 @@
 /** Ids of streams against pairs of big integers. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   formatStreamId,
   generatedStreamId,
@@ -27,8 +27,8 @@ function idOf([ms, sequence]: readonly [bigint, bigint]): StreamId {
 const numberOf = ([ms, sequence]: readonly [bigint, bigint]): bigint => ms * (U64_MAX + 1n) + sequence;
 
 describe('ids of streams', () => {
-  it('are written as they were read, and compare as numbers do', () => {
-    fc.assert(
+  it('are written as they were read, and compare as numbers do', async () => {
+    await fc.assert(
       fc.property(pair, pair, (a, b) => {
         assert.equal(formatStreamId(idOf(a)), a.join('-'));
         assert.equal(idOf(a) < idOf(b), numberOf(a) < numberOf(b));
@@ -36,8 +36,8 @@ describe('ids of streams', () => {
     );
   });
 
-  it('have neighbours, except at the ends', () => {
-    fc.assert(
+  it('have neighbours, except at the ends', async () => {
+    await fc.assert(
       fc.property(pair, (a) => {
         const next = nextStreamId(idOf(a));
         if (next === undefined) assert.equal(idOf(a), ID_MAX);

@@ -2,7 +2,7 @@
  * Strings of both forms against a plain buffer; the sharing of pages, checked by counting new ones.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   PAGE_BYTES,
   PagedString,
@@ -74,8 +74,8 @@ function newPages(before: StringValue, after: StringValue): number {
 }
 
 describe('strings', () => {
-  it('hold the bytes that they were made of, and do not keep them', () => {
-    fc.assert(
+  it('hold the bytes that they were made of, and do not keep them', async () => {
+    await fc.assert(
       fc.property(bytes, (content) => {
         const source = Buffer.from(content);
         const value = stringFromBytes(source);
@@ -113,9 +113,9 @@ describe('strings', () => {
     assert.ok(changedReply instanceof Uint8Array && toBytes(changed).equals(changedReply));
   });
 
-  it('append and patch as a plain buffer does, and leave the old value alone', () => {
+  it('append and patch as a plain buffer does, and leave the old value alone', async () => {
     const step = fc.record({ offset: fc.option(position), patch: bytes });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.array(step, { maxLength: 5 }), (start, steps) => {
         let naive = start;
         let value = stringFromBytes(start);
@@ -132,8 +132,8 @@ describe('strings', () => {
     );
   });
 
-  it('slice as a plain buffer does', () => {
-    fc.assert(
+  it('slice as a plain buffer does', async () => {
+    await fc.assert(
       fc.property(bytes, position, position, (content, a, b) => {
         const start = Math.min(a, b, content.length);
         const end = Math.min(Math.max(a, b), content.length);
@@ -150,16 +150,16 @@ describe('strings', () => {
     assert.ok(usedMemory() - before < (slices.length * PAGE_BYTES) / 4);
   });
 
-  it('give single bytes, and zero past the end', () => {
-    fc.assert(
+  it('give single bytes, and zero past the end', async () => {
+    await fc.assert(
       fc.property(bytes, position, (content, index) => {
         assert.equal(byteAt(stringFromBytes(content), index), content[index] ?? 0);
       }),
     );
   });
 
-  it('are equal if and only if their bytes are', () => {
-    fc.assert(
+  it('are equal if and only if their bytes are', async () => {
+    await fc.assert(
       fc.property(bytes, position, (content, at) => {
         const changed = Buffer.from(content);
         if (content.length > 0) changed[at % content.length] = (changed[at % content.length] ?? 0) ^ 1;

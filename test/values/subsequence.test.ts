@@ -3,7 +3,7 @@
  * fast-check).
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CommonSubsequence } from '../../src/values/subsequence.ts';
 
 type Match = readonly [number, number];
@@ -38,8 +38,8 @@ describe('common subsequences', () => {
   // Few different bytes make many subsequences of the same length; lengths around multiples of 32 meet the edges of words.
   const text = fc.integer({ min: 1, max: 5 }).chain((max) => fc.uint8Array({ max, maxLength: 140 }));
 
-  it('are those that the table of lengths finds', () => {
-    fc.assert(
+  it('are those that the table of lengths finds', async () => {
+    await fc.assert(
       fc.property(text, text, (a, b) => {
         const common = new CommonSubsequence(a, b);
         const expected = matchesByTable(a, b);

@@ -39,7 +39,7 @@ export function secondsToCopy(dataFolder: string, { isShared = false } = {}): Pr
   return timed(join(dataFolder, 'data'), (source) =>
     timed(join(dataFolder, isShared ? 'shared-copy' : 'copy'), async (target) => {
       const iterator = source.iterator({ highWaterMarkBytes: CHUNK.highWaterMarkBytes });
-      for (let entries = await iterator.nextv(CHUNK.count); entries.length > 0; ) {
+      for (let entries = await iterator.nextv(CHUNK.count); entries.length > 0;) {
         const batch = target.batch();
         for (const [key, value] of entries) batch.put(key, value);
         if (isShared) for (const end of [0, 0xff]) batch.put(Buffer.of(end), Buffer.of());

@@ -17,7 +17,7 @@ const SLOWEST_MS_MAX = 100;
 const SETTLE_MS = 4_000;
 
 const options = readOptions(
-  'npx tsx compat/bench/latency/new-leader.ts',
+  'node compat/bench/latency/new-leader.ts',
   {
     rounds: { default: 5, doc: 'rounds for each kind of lock' },
     seconds: { default: 5, doc: 'duration of the load before the leader is killed' },

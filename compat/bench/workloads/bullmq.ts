@@ -99,7 +99,7 @@ const processing = workload('process', async (application, run) => {
   const queue = await application.openQueue();
   const wantedMs = run.setup.seconds * 1_000;
   let [count, tookMs] = [0, 0];
-  for (let size = BATCH_MIN; size >= BATCH_MIN; ) {
+  for (let size = BATCH_MIN; size >= BATCH_MIN;) {
     const { specs, done } = application.newJobs(size);
     for (let at = 0; at < size; at += BULK) await queue.addBulk(specs.slice(at, at + BULK));
     const workers = await application.openWorkers();

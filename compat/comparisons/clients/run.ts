@@ -33,7 +33,7 @@ const AIM_KEY = 'failover';
 const KEYS_OF_PARTITIONS = ['b', 'c', 'a'];
 
 async function main(): Promise<void> {
-  const options = readOptions('npx tsx compat/comparisons/clients/run.ts', OPTIONS, process.argv.slice(2));
+  const options = readOptions('node compat/comparisons/clients/run.ts', OPTIONS, process.argv.slice(2));
   const chosen = CLIENTS.filter(({ folder, isForTable }) =>
     options.only === '' ? options.table || isForTable !== true : options.only.split(',').includes(folder),
   );

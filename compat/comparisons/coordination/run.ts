@@ -71,7 +71,7 @@ async function checkPython(python: string, nodes: readonly KahunaNode[]): Promis
   return summary;
 }
 
-readOptions('npx tsx compat/comparisons/coordination/run.ts', {}, process.argv.slice(2));
+readOptions('node compat/comparisons/coordination/run.ts', {}, process.argv.slice(2));
 const redisCli = requireTool('redis-cli');
 const python = requireTool('python3-redis');
 

@@ -38,7 +38,7 @@ const LIBRARIES: readonly Library[] = [
   { name: 'symfony', program: 'php', needsSetting: true },
 ];
 
-readOptions('npx tsx compat/comparisons/lock-libraries/run.ts', {}, process.argv.slice(2));
+readOptions('node compat/comparisons/lock-libraries/run.ts', {}, process.argv.slice(2));
 const debian = ['php-cli', 'php-redis', 'php-symfony-lock', 'php-illuminate-cache', 'php-illuminate-redis'];
 prepareClient({ folder: FOLDER, title: FOLDER, npm: 'redlock', debian, failover: false, cluster: false }, true);
 const INTERPRETERS = { mjs: process.execPath, py: requireTool('python3-redis'), php: 'php' };

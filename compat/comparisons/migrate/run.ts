@@ -28,7 +28,7 @@ const PASSWORD = 'pass-of-the-test';
 /** As docs/reference/import.md lists them. */
 const RIGHTS = '+psync +replconf +ping +info';
 
-const options = readOptions('tsx compat/comparisons/migrate/run.ts', OPTIONS, process.argv.slice(2));
+const options = readOptions('node compat/comparisons/migrate/run.ts', OPTIONS, process.argv.slice(2));
 const binary = requireTool('redis-server');
 const timeoutMs = 120_000 + 2 * options.keys;
 const folder = temporaryFolder('migrate');

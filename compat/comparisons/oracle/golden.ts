@@ -2,8 +2,8 @@
  * Compares the golden files of test/commands with real servers, or records their replies. Run by hand, never by the
  * suite:
  *
- *   npx tsx compat/comparisons/oracle/golden.ts                           prints every difference
- *   npx tsx compat/comparisons/oracle/golden.ts --only hashes --write     puts the server's replies into hashes.txt
+ *   node compat/comparisons/oracle/golden.ts                           prints every difference
+ *   node compat/comparisons/oracle/golden.ts --only hashes --write     puts the server's replies into hashes.txt
  *
  * The first line of a file names its server, as in `# Replies of valkey-server 9.1.0`. Redis 8 and Valkey 9 are
  * installed if necessary, and an older Redis must be on PATH. Scenarios marked !kahuna are skipped.
@@ -18,7 +18,7 @@ import { readNames, readOptions } from '../../harness/options.ts';
 import { startRedis } from '../../harness/redis.ts';
 import { requireTool } from '../../harness/tools.ts';
 
-const PROGRAM = 'npx tsx compat/comparisons/oracle/golden.ts';
+const PROGRAM = 'node compat/comparisons/oracle/golden.ts';
 const OPTIONS = {
   only: { default: '', doc: 'the files, without .txt, separated by commas; all if empty' },
   write: { default: false, doc: 'record the replies instead of comparing them' },

@@ -7,7 +7,7 @@
  * compared with Redis 8.8 and Valkey 9.1. Scenes of several connections (scenes/) are compared with Redis 7.2. A run
  * fails if one of these servers cannot be had, unless `--oracle` leaves it out.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { RespClient } from '../../harness/client.ts';
 import { provide } from '../../harness/conda.ts';
@@ -73,7 +73,7 @@ const RUNS_OF_ONE_NODE = 30;
 const RUNS_OF_THREE = 20;
 const TOPIC_RUNS_OF_THREE = 6;
 
-const PROGRAM = 'npx tsx compat/comparisons/oracle/run.ts';
+const PROGRAM = 'node compat/comparisons/oracle/run.ts';
 const MAIN_ORACLE = 'redis';
 const SCENE_ORACLE = 'redis-7';
 const PROVIDED = [SCENE_ORACLE, ...NEWER_SERVERS] as const;
@@ -220,8 +220,9 @@ async function checkProperty({ pair, kind, streamsOfKind, seed, options }: Prope
   const startMs = performance.now();
   let [streams, commands, errors] = [0, 0, 0];
   const runs = options.runs > 0 ? options.runs : pair.target.endpoints.length === 1 ? RUNS_OF_ONE_NODE : RUNS_OF_THREE;
-  const details = await fc.check(
-    fc.asyncProperty(streamsOfKind, async (stream) => {
+  const outcome = Promise.withResolvers<fc.RunDetails<[Stream]>>();
+  await fc.assert(
+    fc.property(streamsOfKind, async (stream) => {
       const counts = await runStream({ ...pair, firstNode: streams }, stream);
       streams += 1;
       commands += counts.commands;
@@ -231,9 +232,15 @@ async function checkProperty({ pair, kind, streamsOfKind, seed, options }: Prope
       seed,
       numRuns: runs,
       ...(options.path === '' ? {} : { path: options.path, endOnFailure: true }),
-      ...(options.seconds === 0 ? {} : { interruptAfterTimeLimit: options.seconds * 1000 }),
+      // The default plugin would throw at a difference, which is reported below instead.
+      noDefaultPlugins: true,
+      plugins: [
+        () => ({ onAllRunsComplete: outcome.resolve }),
+        ...(options.seconds === 0 ? [] : [fc.interruptAfterTimeLimit(options.seconds * 1000)]),
+      ],
     },
   );
+  const details = await outcome.promise;
   const name = `${titleOf(pair)} ${kind} seed ${seed}`;
   const tookMs = performance.now() - startMs;
   if (!details.failed || details.counterexample === null) {

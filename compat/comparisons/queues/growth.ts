@@ -84,7 +84,7 @@ async function independent(client: RespClient): Promise<string> {
   return 'the partition was split';
 }
 
-const options = readOptions('npx tsx compat/comparisons/queues/growth.ts', OPTIONS, process.argv.slice(2));
+const options = readOptions('node compat/comparisons/queues/growth.ts', OPTIONS, process.argv.slice(2));
 const library = loadBullMq();
 const args = ['--split-size', `${options.megabytes}mb`, '--balance-interval', `${options.interval}ms`];
 let hasFailed = false;

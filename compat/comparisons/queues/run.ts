@@ -124,7 +124,7 @@ const failover: Check = async (application, cluster) => {
   });
 };
 
-const options = readOptions('npx tsx compat/comparisons/queues/run.ts', OPTIONS, process.argv.slice(2));
+const options = readOptions('node compat/comparisons/queues/run.ts', OPTIONS, process.argv.slice(2));
 const library = loadBullMq();
 const cluster = await startKahuna({ nodes: 3, partitions: 8 });
 const CHECKS: readonly (readonly [name: string, note: string, check: Check])[] = [

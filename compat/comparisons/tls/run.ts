@@ -21,7 +21,7 @@ const host = '127.0.0.1';
 const timeoutMs = 60_000;
 const NODE_REDIS = 'node-redis6';
 
-readOptions('npx tsx compat/comparisons/tls/run.ts', {}, process.argv.slice(2));
+readOptions('node compat/comparisons/tls/run.ts', {}, process.argv.slice(2));
 const redisCli = requireTool('redis-cli');
 const python = requireTool('python3-redis');
 for (const client of CLIENTS) if (client.folder === NODE_REDIS) prepareClient(client, true);

@@ -51,7 +51,7 @@ export class SmallDisk {
     const before = this.freeBytes;
     const file = openSync(this.#ballast, 'a');
     try {
-      for (let size = PIECE_BYTES; size >= 512; ) {
+      for (let size = PIECE_BYTES; size >= 512;) {
         const written = tryWrite(file, size);
         if (written < size) size >>= 1;
       }

@@ -2,7 +2,7 @@
 import { readNames, readOptions } from '../../harness/options.ts';
 import { CASES, type Case } from './cases.ts';
 
-const PROGRAM = 'npx tsx compat/faults/failover/run.ts';
+const PROGRAM = 'node compat/faults/failover/run.ts';
 const NAMES = CASES.map(({ name }) => name);
 const OPTIONS = {
   only: { default: '', doc: `cases to run, separated by commas: ${NAMES.join(', ')}` },

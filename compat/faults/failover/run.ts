@@ -36,7 +36,7 @@ for (const { client, route, blocks } of chosenCases) {
 const args = process.argv.slice(2);
 const scenario = spawn(
   'unshare',
-  [...NAMESPACES, process.execPath, '--import', 'tsx', join(import.meta.dirname, 'scenario.ts'), ...args],
+  [...NAMESPACES, process.execPath, join(import.meta.dirname, 'scenario.ts'), ...args],
   { stdio: 'inherit', env: { ...process.env, COMPAT_SERVER: kahunaServer() } },
 );
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => scenario.kill(signal));

@@ -19,7 +19,7 @@ const VALUE_BYTES = 100_000;
 const timeoutMs = 60_000;
 
 const OPTIONS = { only: { default: '', doc: 'runs only the checks whose names contain this text' } } as const;
-const { only } = readOptions('npx tsx compat/faults/full-disk/run.ts', OPTIONS, process.argv.slice(2));
+const { only } = readOptions('node compat/faults/full-disk/run.ts', OPTIONS, process.argv.slice(2));
 let hasRun = false;
 
 interface Scene {

@@ -9,7 +9,7 @@ import { type StepResult, stepLine } from '../../harness/report.ts';
 import { addressesOf, type Language, LANGUAGES, Programs } from './programs.ts';
 import { type Scene, SCENARIOS } from './scenarios.ts';
 
-const PROGRAM = 'npx tsx compat/faults/lock-programs/run.ts';
+const PROGRAM = 'node compat/faults/lock-programs/run.ts';
 const OPTIONS = {
   languages: { default: '', doc: `separated by commas: ${LANGUAGES.join(', ')}` },
   scenarios: { default: '', doc: `separated by commas: ${Object.keys(SCENARIOS).join(', ')}` },

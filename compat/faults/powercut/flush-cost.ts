@@ -1,6 +1,6 @@
 /**
- * Measures the cost of a flush, on the double (CPU time of the log alone) and on the real disk: npx tsx
- * compat/faults/powercut/flush-cost.ts
+ * Measures the cost of a flush, on the double (CPU time of the log alone) and on the real disk:
+ * node compat/faults/powercut/flush-cost.ts
  *
  * Each line is a flush of one entry of that size, medians over repeats; also the restart time for a log of 64 MiB.
  */

@@ -1,5 +1,5 @@
 /**
- * Power failures on real processes and a real disk: npx tsx compat/faults/powercut/run.ts [--rounds N] [--seed N]
+ * Power failures on real processes and a real disk: node compat/faults/powercut/run.ts [--rounds N] [--seed N]
  *
  * A writer (writer.ts) under a preloaded shim (shim.c) is killed with -9 at a random moment, or its n-th synced write
  * fails. Then the files are replaced by a state that a power failure could leave: every sector and every name that was
@@ -23,7 +23,7 @@ import { SeededRandom } from '../../../test/doubles/seeded-random.ts';
 import { readOptions } from '../../harness/options.ts';
 import { buildShim, cutPower, type PowerCut } from './power.ts';
 
-const PROGRAM = 'npx tsx compat/faults/powercut/run.ts';
+const PROGRAM = 'node compat/faults/powercut/run.ts';
 const OPTIONS = {
   rounds: { default: 10, doc: 'number of directories, each with a seed of its own' },
   seed: { default: 1, doc: 'the first seed' },
@@ -76,21 +76,17 @@ async function round(root: string, shim: string, seed: number): Promise<void> {
   let allowed: readonly string[] = ['0-0'];
   for (let life = 0; life < LIVES; life++) {
     const fails = random.chance(0.3);
-    const child = spawn(
-      process.execPath,
-      ['--import=tsx', join(HERE, 'writer.ts'), join(data, 'log'), String(random.u32())],
-      {
-        stdio: ['ignore', 'pipe', 'inherit'],
-        env: {
-          ...process.env,
-          LD_PRELOAD: shim,
-          POWERCUT_ROOT: data,
-          POWERCUT_SHADOW: shadow,
-          POWERCUT_FAIL: fails ? String(3 + random.below(200)) : '0',
-          UV_USE_IO_URING: '0',
-        },
+    const child = spawn(process.execPath, [join(HERE, 'writer.ts'), join(data, 'log'), String(random.u32())], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: {
+        ...process.env,
+        LD_PRELOAD: shim,
+        POWERCUT_ROOT: data,
+        POWERCUT_SHADOW: shadow,
+        POWERCUT_FAIL: fails ? String(3 + random.below(200)) : '0',
+        UV_USE_IO_URING: '0',
       },
-    );
+    });
     const lived = await live(child, { allowed, fails, killAfterMs: random.below(250), dies: random.chance(0.15) });
     allowed = lived.allowed;
     evidence.lives++;

@@ -1,5 +1,5 @@
 /**
- * Power failures of whole servers: npx tsx compat/faults/powercut/servers.ts [--lives N] [--seed N] [--nodes 1|3]
+ * Power failures of whole servers: node compat/faults/powercut/servers.ts [--lives N] [--seed N] [--nodes 1|3]
  *
  * Clients write; then all nodes are killed with -9 at once, and their files (the log, the database and all others) are
  * replaced by a state that a power failure could leave (power.ts). The next start has another boot id, as after a real
@@ -41,7 +41,7 @@ interface Written {
 }
 
 async function main(): Promise<void> {
-  const options = readOptions('npx tsx compat/faults/powercut/servers.ts', OPTIONS, process.argv.slice(2));
+  const options = readOptions('node compat/faults/powercut/servers.ts', OPTIONS, process.argv.slice(2));
   const work = realpathSync(temporaryFolder('powercut'));
   const shim = buildShim(work);
   const seed = options.seed < 0 ? freshSeed() : options.seed;
@@ -51,7 +51,7 @@ async function main(): Promise<void> {
     } catch (error) {
       keepEvidence();
       console.log(
-        `FAILED  ${nodes} nodes  again: npx tsx compat/faults/powercut/servers.ts --nodes ${nodes} --seed ${seed}`,
+        `FAILED  ${nodes} nodes  again: node compat/faults/powercut/servers.ts --nodes ${nodes} --seed ${seed}`,
       );
       throw error;
     }

@@ -54,7 +54,7 @@ function next(): void {
 /** The pipe may be full for a moment; the writer must not continue before the line is in it. */
 function say(line: string): void {
   const bytes = Buffer.from(`${line}\n`);
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     try {
       written += writeSync(STDOUT, bytes, written);
     } catch (error) {

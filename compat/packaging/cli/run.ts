@@ -27,7 +27,7 @@ const SHELLS = {
   fish: "kahuna-cli completion fish | source; complete -C 'kahuna-cli -p 1 nodes dr'",
 };
 
-readOptions('npx tsx compat/packaging/cli/run.ts', {}, process.argv.slice(2));
+readOptions('node compat/packaging/cli/run.ts', {}, process.argv.slice(2));
 const [clusterPort = 0] = await freePorts(1);
 const cluster = await startKahuna({ nodes: 1, args: ['--bind', '127.0.0.1', '--cluster-clients', `${clusterPort}`] });
 const { folder } = cluster;

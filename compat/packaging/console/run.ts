@@ -12,7 +12,7 @@ const OPTIONS = {
   screenshots: { default: '', doc: 'folder for a picture of each view: phone and desktop, light and dark' },
 } as const;
 
-const { screenshots } = readOptions('npx tsx compat/packaging/console/run.ts', OPTIONS, process.argv.slice(2));
+const { screenshots } = readOptions('node compat/packaging/console/run.ts', OPTIONS, process.argv.slice(2));
 const PARTS = [
   { name: 'queries', tool: 'promtool', check: checkQueries },
   { name: 'page', tool: 'chromium', check: checkInBrowser },

@@ -17,7 +17,7 @@ import { checkRollouts } from './rollout.ts';
 
 const OPTIONS = { full: { default: false, doc: 'also restore the backup into a new release, and lose a volume' } };
 
-const { full: isFull } = readOptions('npx tsx compat/packaging/deploy/run.ts', OPTIONS, process.argv.slice(2));
+const { full: isFull } = readOptions('node compat/packaging/deploy/run.ts', OPTIONS, process.argv.slice(2));
 if (process.platform !== 'linux' || findInPath('openssl') === null) {
   throw new Error('this check needs the loopback addresses of Linux, and openssl');
 }

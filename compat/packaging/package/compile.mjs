@@ -1,10 +1,10 @@
 /**
- * Compiles with the TypeScript of this checkout: `node compile.mjs TSCONFIG…`. Unlike tsc, it checks the declarations of
+ * Compiles with the TypeScript of the current folder: `node compile.mjs TSCONFIG…`. Unlike tsc, it checks the declarations of
  * Kahuna but not those of Node.js and of three copies of ioredis, which would take most of the time.
  */
 import { createRequire } from 'node:module';
 
-const ts = createRequire(import.meta.url)('typescript');
+const ts = createRequire(`${process.cwd()}/`)('typescript');
 const OF_OTHERS = /\/node_modules\/(?!kahuna\/dist\/)(?!.*\/node_modules\/)/;
 
 for (const path of process.argv.slice(2)) {

@@ -19,7 +19,9 @@ const OPTIONS = {
 } as const;
 
 /** Both differ from the version that Kahuna pins, so npm nests another copy in the package. */
-const IOREDIS = { newer: '6.2.0', older: '5.11.1' };
+const IOREDIS = { newer: '6.0.0', older: '5.11.1' };
+/** The last release that can resolve modules without `exports`. */
+const TYPESCRIPT = 'typescript@6.0.3';
 const COMPILER_OPTIONS = {
   target: 'es2022',
   lib: ['es2022'],
@@ -28,7 +30,7 @@ const COMPILER_OPTIONS = {
   typeRoots: [join(PROJECT_FOLDER, 'node_modules/@types')],
 };
 /** As in Jest, which cannot `require` an ES module. */
-const ONLY_COMMON_JS = process.features.require_module ? ['--no-experimental-require-module'] : [];
+const ONLY_COMMON_JS = '--no-require-module';
 const START_COUNT = 5;
 const MEASURE_STARTS = `
 for (let i = 0; i < ${START_COUNT}; i++) {
@@ -38,7 +40,7 @@ for (let i = 0; i < ${START_COUNT}; i++) {
   await server.close();
 }`;
 
-const { full } = readOptions('npx tsx compat/packaging/package/run.ts', OPTIONS, process.argv.slice(2));
+const { full } = readOptions('node compat/packaging/package/run.ts', OPTIONS, process.argv.slice(2));
 const root = temporaryFolder('package');
 const [repository, project] = [join(root, 'repository'), join(root, 'project')];
 const gitUrl = `git+${pathToFileURL(repository).href}`;
@@ -50,7 +52,13 @@ async function installTarball(): Promise<void> {
   await run(repository, 'npm', 'pack', '--pack-destination', root);
   tarball = join(root, readdirSync(root).find((name) => name.endsWith('.tgz')) ?? 'missing.tgz');
   writeFiles(project, { 'package.json': { private: true } });
-  await npmInstall(project, tarball, `ioredis@${IOREDIS.newer}`, `older-ioredis@npm:ioredis@${IOREDIS.older}`);
+  await npmInstall(
+    project,
+    tarball,
+    TYPESCRIPT,
+    `ioredis@${IOREDIS.newer}`,
+    `older-ioredis@npm:ioredis@${IOREDIS.older}`,
+  );
   assert.ok(readdirSync(join(project, 'node_modules/kahuna/node_modules')).includes('ioredis'));
   mkdirSync(join(project, 'older/node_modules'), { recursive: true });
   symlinkSync(join(project, 'node_modules/older-ioredis'), join(project, 'older/node_modules/ioredis'));
@@ -85,7 +93,7 @@ async function compileRecipes(): Promise<void> {
 async function runRecipe(recipe: Recipe, folder: string): Promise<void> {
   const outputs = await Promise.all([
     run(folder, process.execPath, `${recipe.name}.mjs`),
-    run(folder, process.execPath, ...ONLY_COMMON_JS, `${recipe.name}.cjs`),
+    run(folder, process.execPath, ONLY_COMMON_JS, `${recipe.name}.cjs`),
   ]);
   for (const output of outputs) {
     if (recipe.output instanceof RegExp) assert.match(output, recipe.output);

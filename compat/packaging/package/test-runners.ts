@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { npmInstall, run, writeFiles } from './project.ts';
 import { readRecipes } from './recipes.ts';
 
-const RUNNERS = ['jest@30.5.2', 'vitest@3.2.4'];
+const RUNNERS = ['jest@30.5.2', 'vitest@5.1.2'];
 
 /** `runner` is the object that controls the timers. */
 function testsFor(runner: string): string {

@@ -37,7 +37,7 @@ export async function listKeys(
   const filter = given({ PREFIX: prefix, COUNT: PAGE_COUNT, ASOF: at });
   const words = filter.map((word) => latin1(String(word)));
   const keys: string[] = [];
-  for (let after: readonly string[] = []; keys.length <= limit; ) {
+  for (let after: readonly string[] = []; keys.length <= limit;) {
     const reply = await context.replyTo(['KAHUNA.RANGE', ...words, ...after]);
     // The version of the cluster, the user's rights or the database may allow only a scan.
     if (reply instanceof ErrorReply) {

@@ -268,7 +268,7 @@ export function positionAfter(ordered: readonly (KeyChange | null)[], timestamp:
 export function inOrder(changes: readonly KeyChange[]): readonly KeyChange[] {
   const sorted = changes.toSorted((a, b) => a.timestamp - b.timestamp);
   const kept: KeyChange[] = [];
-  for (let start = 0; start < sorted.length; ) {
+  for (let start = 0; start < sorted.length;) {
     const timestamp = sorted[start]?.timestamp;
     let end = start + 1;
     while (sorted[end]?.timestamp === timestamp) end++;

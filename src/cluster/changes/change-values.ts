@@ -53,7 +53,7 @@ export class ChangeValues {
 
 async function valuesOf(host: ChangeValuesHost, changes: readonly KeyChange[]): Values {
   const values: (string | null)[] = [];
-  for (let bytes = 0; values.length < changes.length; ) {
+  for (let bytes = 0; values.length < changes.length;) {
     const [last, next] = [changes[values.length - 1], changes[values.length]];
     if (bytes > VALUE_BYTES_MAX && next?.timestamp !== last?.timestamp) break;
     const wanted = changes.slice(values.length, values.length + NAMES_MAX);

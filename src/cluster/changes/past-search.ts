@@ -121,7 +121,7 @@ export class PastSearch {
     const { groups } = this.#host.topology;
     const oldest = new OldestChanges(Math.min(searched.upTo, after + spanMax));
     const read = async (group: GroupId): Promise<void> => {
-      for (let start: Uint8Array = new Uint8Array(0); ; ) {
+      for (let start: Uint8Array = new Uint8Array(0); ;) {
         const { upTo } = oldest;
         const page = await this.#host.calls.changes(group, { database, filter, after, upTo, start }).catch(noPage);
         if (page === null) {

@@ -32,8 +32,7 @@ export interface SettingsState {
 
 /** What an operator has done to a setting of one node between two starts. */
 export type Edit =
-  | { readonly kind: 'set'; readonly choice: Choice }
-  | { readonly kind: 'removed'; readonly text: string };
+  { readonly kind: 'set'; readonly choice: Choice } | { readonly kind: 'removed'; readonly text: string };
 
 /** JSON, with one character per byte of its UTF-8. */
 export function encodeState(state: SettingsState): string {

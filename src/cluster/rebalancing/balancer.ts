@@ -153,7 +153,7 @@ export class Balancer {
    */
   #steps(rule: (situation: Situation) => BalanceStep | null, countMax: number): readonly BalanceStep[] {
     const steps: BalanceStep[] = [];
-    for (let { list } = this.#host.topology; steps.length < countMax; ) {
+    for (let { list } = this.#host.topology; steps.length < countMax;) {
       const step = rule(this.#situation(list));
       if (step === null) break;
       steps.push(step);

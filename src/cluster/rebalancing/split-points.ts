@@ -26,7 +26,7 @@ export async function splitPointsOf(
   const total = await amountIn(slots);
   const amountBefore = (at: Slot): Promise<number> => amountIn({ first: slots.first, last: at - 1 });
   const middle = new BestPoint(total);
-  for (let low = slots.first + 1, high = slots.last; low <= high; ) {
+  for (let low = slots.first + 1, high = slots.last; low <= high;) {
     const at = (low + high) >> 1;
     const before = await amountBefore(at);
     middle.consider(at, before);

@@ -178,7 +178,7 @@ export class Backlog {
   #dueFiles(): Map<KeptFile, Uint8Array> {
     const { core } = this.#host.replica;
     const due = new Map<KeptFile, Uint8Array>();
-    for (let entries = this.#dueEntries(), index = this.#keptIndex; entries.length > 0; ) {
+    for (let entries = this.#dueEntries(), index = this.#keptIndex; entries.length > 0;) {
       const content = encodedMessage(this.#appendOf({ index, term: core.termAt(index) }, entries));
       index += entries.length;
       due.set({ name: `backlog-${this.#to}-${index}`, last: index, bytes: content.length }, content);

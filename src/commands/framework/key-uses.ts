@@ -10,17 +10,7 @@
  *   not_key  is in a key's position: the name of a shard channel
  */
 export type KeyFlag =
-  | 'RO'
-  | 'RW'
-  | 'OW'
-  | 'RM'
-  | 'access'
-  | 'update'
-  | 'insert'
-  | 'delete'
-  | 'variable_flags'
-  | 'incomplete'
-  | 'not_key';
+  'RO' | 'RW' | 'OW' | 'RM' | 'access' | 'update' | 'insert' | 'delete' | 'variable_flags' | 'incomplete' | 'not_key';
 
 export type KeyUse = readonly KeyFlag[];
 

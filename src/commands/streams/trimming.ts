@@ -37,7 +37,7 @@ export function readTrim(args: Args, takeOther: () => boolean, isRequired = fals
   let isApproximate = false;
   let limit: number | null = null;
   let policy: ReferencePolicy | null = null;
-  for (let mayFollow = true; mayFollow && args.remaining > 0; ) {
+  for (let mayFollow = true; mayFollow && args.remaining > 0;) {
     const hasValue = args.remaining > 1;
     if (hasValue && args.maybeToken('MAXLEN')) {
       if (threshold !== null) fail(TWO_TRIM_STRATEGIES);

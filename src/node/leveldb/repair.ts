@@ -89,7 +89,7 @@ async function rewrite(store: KeyValueStore, keys: readonly Uint8Array[]): Promi
 /** Merges all levels into the deepest one. */
 async function compactFully(database: Database): Promise<void> {
   // LevelDB's own compactions may move tables to a deeper level meanwhile, which that pass does not cover.
-  for (let covered = -1; covered < deepestLevel(database); ) {
+  for (let covered = -1; covered < deepestLevel(database);) {
     covered = deepestLevel(database);
     await database.compactRange(ALL_KEYS.start, ALL_KEYS.end);
   }

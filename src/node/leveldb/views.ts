@@ -193,7 +193,7 @@ class Cursor {
     if (this.#positionedFor !== reader) await this.#resume(reader);
     const entries: StoreEntry[] = [];
     // The cursor always reads values, so a chunk of keys may take several reads.
-    for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {
+    for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX;) {
       const read = await this.#iterator.nextv(countMax - entries.length);
       const inRange = read.filter(([key]) => compareBytes(key, end) < 0);
       for (const entry of keysOnly === true ? inRange.map(withoutValue) : inRange) {

@@ -11,7 +11,7 @@ const HIERARCHIES = [
 
 /** The memory of the machine, or else the lowest limit. `statedBytes` is `node-memory`, where 0 sets no limit. */
 export function machineMemoryBytes(statedBytes = 0): number {
-  // Without a limit, Node.js answers with undefined, 0 or a huge number, depending on its version.
+  // Without a limit, Node.js answers with 0 or a huge number.
   const limits = [statedBytes, process.constrainedMemory(), ...controlGroupLimits('')];
   return Math.min(totalmem(), ...limits.filter((bytes) => bytes > 0));
 }

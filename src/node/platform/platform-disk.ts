@@ -11,7 +11,6 @@ import { lockDirectory } from '../directory-lock.ts';
 import { alignedZeros, DirectFile, PAGE_BYTES } from './direct-file.ts';
 import { FREED_STEP_BYTES, removeGradually } from './gradual-removal.ts';
 import { SyncedFile } from './synced-file.ts';
-import { blockBytesOf } from './block-size.ts';
 
 const { O_DIRECT, O_DSYNC, O_RDWR } = fs.constants;
 
@@ -83,9 +82,9 @@ async function remove(path: string, isPaced = false): Promise<void> {
 
 function space(directory: string): ReturnType<Disk['space']> {
   try {
-    const stats = fs.statfsSync(directory);
-    const blockBytes = blockBytesOf(directory, stats);
-    return stats.blocks > 0 ? { totalBytes: stats.blocks * blockBytes, freeBytes: stats.bavail * blockBytes } : null;
+    // Blocks are counted in `frsize`. On virtiofs, which carries the mounts of Docker Desktop, `bsize` is far larger.
+    const { blocks, bavail, frsize } = fs.statfsSync(directory);
+    return blocks > 0 ? { totalBytes: blocks * frsize, freeBytes: bavail * frsize } : null;
   } catch (error) {
     // Some file systems do not implement the call. If the disk fails, the next write reports that.
     if (codeOf(error) === undefined) throw error;
@@ -141,7 +140,7 @@ async function openForWriting(
 
 /**
  * Writes a page of zeros. Some file systems refuse the flag, and others need a larger alignment. `writeFile` cannot
- * test this, because it loses the alignment of the buffer on Node.js 26.
+ * test this, because it loses the alignment of the buffer.
  */
 async function supportsDirectWrites(path: string): Promise<boolean> {
   try {
@@ -164,7 +163,7 @@ async function preallocate(
   isUrgent?: (filledShare: number) => boolean,
 ): Promise<void> {
   try {
-    for (let at = 0; at < sizeBytes; ) {
+    for (let at = 0; at < sizeBytes;) {
       const isPaced = isUrgent?.(at / sizeBytes) === false;
       if (isPaced) await setTimeout(PACED_STEP.pauseMs);
       const step = Math.min(isPaced ? PACED_STEP.bytes : URGENT_STEP_BYTES, sizeBytes - at);
@@ -179,7 +178,7 @@ async function preallocate(
 }
 
 async function writeWhole(file: fs.promises.FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     const { bytesWritten } = await file.write(bytes, written, bytes.length - written, position + written);
     assert(bytesWritten > 0, 'the disk takes no bytes and reports no error');
     written += bytesWritten;

@@ -28,7 +28,7 @@ export class PreparedChanges {
     const changes = this.batch.changes();
     const { buffer, offset } = target.append(changes);
     const differences = new Map<number, number>();
-    for (let at = offset; at < offset + changes.length; ) {
+    for (let at = offset; at < offset + changes.length;) {
       const isPut = buffer[at] !== CHANGE_OPS.delete;
       const keyBytes = getU32(buffer, at + 1);
       const headAt = isPut ? at + 9 : at + 5;

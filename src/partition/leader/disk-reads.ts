@@ -174,7 +174,7 @@ export class DiskReads implements JobHolder {
     const { reader } = this.#host;
     const id = pagesIdOf(resident.value);
     let decoder: PageDecoder | undefined;
-    for (let fetching: Promise<unknown> | null = null; ; ) {
+    for (let fetching: Promise<unknown> | null = null; ;) {
       await reader.nextTick();
       const { value } = resident;
       if (evaluator.isOver || !evaluator.view.residents.holds(resident)) return;

@@ -68,7 +68,7 @@ export class JobScans {
       this.#view.namespaces.keyCount(namespace) <= RANDOM_PAGE_KEYS
         ? 0n
         : this.#results.result<bigint>('random cursor', () => Promise.resolve(scanner.randomCursor(random)));
-    for (let hasWrapped = false; ; ) {
+    for (let hasWrapped = false; ;) {
       const page = this.#view.keyspace.scan({
         namespace,
         cursor,

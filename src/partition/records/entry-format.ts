@@ -303,7 +303,7 @@ class ChangeReader {
     const data = this.#data;
     const end = this.#end;
     let at = this.#at;
-    for (let count = 0; at < end && count < countMax; ) {
+    for (let count = 0; at < end && count < countMax;) {
       const op = data[at];
       if (op === CHANGE_OPS.put || op === CHANGE_OPS.putUnknown) {
         const next = at + PUT_HEADER_BYTES + getU32(data, at + 1) + getU32(data, at + 5);

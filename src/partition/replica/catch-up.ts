@@ -16,8 +16,7 @@ import type { Ready } from '../../raft/types.ts';
 const CONTEXT = 0;
 
 type Progress =
-  | { readonly phase: 'unasked' | 'asked' | 'done' }
-  | { readonly phase: 'applying'; readonly index: LogIndex };
+  { readonly phase: 'unasked' | 'asked' | 'done' } | { readonly phase: 'applying'; readonly index: LogIndex };
 
 interface CatchingReplica {
   readonly core: Pick<RaftCore, 'forwardReadIndex' | 'commitIndex' | 'electionTicks'>;

@@ -228,7 +228,7 @@ export class Admission implements TickMember {
     for (const queue of [large, this.#waiting])
       for (const client of queue.toRefuse(nowMs)) this.#giveTurn(queue, client, true);
     // Reads that are answered at once take no room, so the room alone would not end this tick.
-    for (let left = this.limit.weight; left > 0 && this.#room() > 0 && this.#nowMs() - nowMs < TURNS_SLICE_MS; ) {
+    for (let left = this.limit.weight; left > 0 && this.#room() > 0 && this.#nowMs() - nowMs < TURNS_SLICE_MS;) {
       const client = this.#waiting.next(nowMs);
       if (client === undefined) break;
       left -= this.#giveTurn(this.#waiting, client, false);

@@ -186,7 +186,7 @@ function* filtersIn(
   // To Redis, every word after LIST ID is an id, and is reported as an invalid one.
   const isId = (at: number): boolean =>
     command === 'LIST' ? filterNamed(upperAt(argv, at)) === undefined : (maybeInteger(textAt(argv, at)) ?? 0) > 0;
-  for (let at = 2; at < argv.length; ) {
+  for (let at = 2; at < argv.length;) {
     const keyword = upperAt(argv, at++);
     const filter = filterNamed(keyword);
     if (filter === undefined || at === argv.length) return fail(SYNTAX_ERROR);

@@ -67,7 +67,7 @@ export function secretIndicesOf(argv: readonly Buffer[]): readonly number[] {
 /** It goes on after an unknown word, so that a password is hidden in a malformed request too. */
 function optionsOf(argv: readonly Uint8Array[]): Option[] {
   const options: Option[] = [];
-  for (let at = OPTIONS_AT; at < argv.length; ) {
+  for (let at = OPTIONS_AT; at < argv.length;) {
     const word = asBuffer(argv[at++] ?? Buffer.alloc(0));
     const name = OPTION_NAMES.find((each) => isKeyword(word, each)) ?? null;
     const to = name === 'KEYS' ? argv.length : at + (name === null ? 0 : ARGUMENT_COUNTS[name]);

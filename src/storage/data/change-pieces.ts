@@ -83,7 +83,7 @@ export function visitPiece([key, value]: StoreEntry, { after, upTo, slots, visit
   const [timestampMax, first, last] = [header.u64be(), header.u16be(), header.u16be()];
   if (first > slots.last || last < slots.first) return true;
   const spanStart = timestampMax - (timestampMax % PIECE_SPAN);
-  for (const reader = new ByteReader(value); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(value); reader.remaining > 0;) {
     const timestamp = spanStart + reader.varint();
     const recordKey = reader.lengthPrefixed();
     const slot = slotOfRecord(recordKey);

@@ -47,7 +47,7 @@ export class ListedIterator implements VersionPages {
     const { after, budget } = this.#query;
     if (after < this.#source.historyFloor) throw new HistoryGone(after, this.#source.historyFloor);
     try {
-      for (let reading = this.#readAhead(); reading !== undefined; ) {
+      for (let reading = this.#readAhead(); reading !== undefined;) {
         for (let page = await reading.first; page.done !== true; page = await reading.pages.next()) {
           budget.entries -= page.value.length;
           for (const { key, payload } of page.value) budget.bytes -= key.length + payload.length;

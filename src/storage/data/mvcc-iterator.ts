@@ -130,7 +130,7 @@ export class MvccIterator implements VersionPages {
     let count = Math.min(expectedCount, CHUNK_COUNT_MAX);
     let iterator: RecordIterator | null = null;
     try {
-      for (let isDone = this.#isDone(); !isDone; ) {
+      for (let isDone = this.#isDone(); !isDone;) {
         iterator ??= this.#seek();
         const chunk = await iterator.next(count, READ_BYTES_MAX);
         const isUsed = this.#visitAll(chunk);

@@ -77,7 +77,7 @@ export class RangeIterator implements RecordIterator {
   async next(countMax: number, bytesMax: number): Promise<readonly RawRecord[]> {
     assert(countMax > 0, 'an empty chunk means the end, so at least one record must be asked for');
     const chunk: RawRecord[] = [];
-    for (let bytes = 0; this.#ready !== null && chunk.length < countMax && bytes < bytesMax; ) {
+    for (let bytes = 0; this.#ready !== null && chunk.length < countMax && bytes < bytesMax;) {
       if (this.#ready.length === 0) this.#ready = (await this.#inner.nextv(countMax - chunk.length)).toReversed();
       const entry = this.#ready.pop();
       if (entry === undefined) this.#ready = null;

@@ -45,7 +45,7 @@
  *
  * The first sector checks itself and, through the table's checksum, fixes all others; so its hash identifies the flush.
  */
-import * as crypto from 'node:crypto';
+import { hash } from 'node:crypto';
 import { copyBytes, getU32, getU64, putU32, putU64 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/checksum.ts';
 import type { LogIdentity } from './types.ts';
@@ -163,14 +163,11 @@ export function readFlushHeader(bytes: Uint8Array, at: number, salt: Uint8Array)
   };
 }
 
-/** Node.js 21 lacks it before 21.7. */
-const { hash }: Partial<typeof crypto> = crypto;
-
 /** The hash of this flush, which the next one contains. Returns a new array. */
 export function flushHash(bytes: Uint8Array, at: number): Uint8Array {
   const sector = bytes.subarray(at, at + SECTOR_BYTES);
   // As text, because Node.js needs more time to allocate a buffer for the result than to compute it.
-  const text = hash?.('sha256', sector, 'binary') ?? crypto.createHash('sha256').update(sector).digest('binary');
+  const text = hash('sha256', sector, 'binary');
   return Buffer.from(text.slice(0, HASH_BYTES), 'latin1');
 }
 

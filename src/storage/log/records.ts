@@ -78,7 +78,7 @@ export function putRecordHeader(target: Uint8Array, at: number, header: RecordHe
  * records.
  */
 export function forEachRecord(payload: Uint8Array, visit: (record: LogRecord) => void): void {
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     if (payload.length - at < RECORD_HEADER_BYTES) throw malformed(`${payload.length - at} bytes are no record header`);
     const kind = payload[at] ?? 0;
     const dataBytes = getU32(payload, at + 4);

@@ -92,7 +92,7 @@ export class BTreeStore implements KeyValueStore {
         // Without a pause, a reader of a long range would block the event loop.
         await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
         const entries: StoreEntry[] = [];
-        for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX; ) {
+        for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX;) {
           const next = pairs.next();
           if (next.done === true || next.value[0] < low || next.value[0] >= high) break;
           const [key, value] = [next.value[0], keysOnly ? '' : next.value[1]];

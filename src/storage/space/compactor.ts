@@ -299,7 +299,7 @@ export class Compactor {
   /** False if it had to stop before the end of the range. */
   async #compact(range: StoreRange, mayRest: boolean): Promise<boolean> {
     const { store, platform } = this.#options;
-    for (let { start } = range; Buffer.compare(start, range.end) < 0; ) {
+    for (let { start } = range; Buffer.compare(start, range.end) < 0;) {
       const step = await this.#firstStep({ start, end: range.end });
       if (!(await this.#mayCompact())) return false;
       const startedMs = platform.clock.monotonicMs();

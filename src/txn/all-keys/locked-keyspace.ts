@@ -105,7 +105,7 @@ export class LockedKeyspace extends FetchedKeys implements Keyspace, Databases {
   randomKey(namespace: Namespace): string | undefined {
     let cursor = this.#randomCursors[namespace] ?? cursorAtSlot(this.#draw() % SLOT_COUNT);
     const found = new Set<string>();
-    for (let ends = 0; ends < 2 && found.size < RANDOM_PAGE_KEYS; ) {
+    for (let ends = 0; ends < 2 && found.size < RANDOM_PAGE_KEYS;) {
       const page = this.scan({ namespace, cursor, count: RANDOM_PAGE_KEYS, matches: () => true, filter: '*' });
       for (const key of page.keys) found.add(key);
       cursor = page.next;

@@ -77,7 +77,7 @@ export class PastKeys extends Snapshot implements KnownKeys, Keyspace {
 
   randomKey(namespace: Namespace): string | undefined {
     let cursor = this.#randomCursor;
-    for (let hasWrapped = false; ; ) {
+    for (let hasWrapped = false; ;) {
       const { keys, next } = this.#page({ namespace, cursor, count: RANDOM_PAGE_KEYS });
       if (keys.length > 0) return keys[this.random.u32() % keys.length];
       cursor = next;

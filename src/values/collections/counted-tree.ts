@@ -133,7 +133,7 @@ export class CountedTree {
   /** The texts from a rank up to, not including, another. */
   texts(from: number, to: number): string[] {
     const found: string[] = [];
-    for (let rank = from; rank < to; ) {
+    for (let rank = from; rank < to;) {
       const { texts } = this.#leafOf(rank);
       const end = Math.min(texts.length, to - this.#readFrom);
       for (let at = rank - this.#readFrom; at < end; at++) found.push(texts[at] as string);

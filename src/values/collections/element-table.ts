@@ -204,7 +204,7 @@ export class ElementTable {
   }
 
   #linkAgain(first: number): void {
-    for (let link = first; link !== 0; ) {
+    for (let link = first; link !== 0;) {
       const next = this.#nexts.at(link - 1);
       this.#link(link - 1);
       link = next;

@@ -105,7 +105,7 @@ export class PartialTable {
 /** The number of the sorted names that are below this one. */
 export function countBelow(sorted: readonly string[], name: string): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle] as string) < name) low = middle + 1;
     else high = middle;

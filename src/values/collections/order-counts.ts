@@ -91,7 +91,7 @@ export class OrderCounts implements StoredCounts {
   }
 
   changed(orderKey: string, _payload: string, change: 1 | -1): void {
-    for (let number = ROOT; ; ) {
+    for (let number = ROOT; ;) {
       const entries = this.#node(number);
       const at = indexOf(entries, orderKey);
       const entry = entries[at] as Entry;
@@ -142,7 +142,7 @@ export class OrderCounts implements StoredCounts {
 
   #find(choose: (entries: readonly Entry[], before: number) => number): Block {
     let range: NameRange = { from: FIRST_ORDER_KEY, to: NAMES_END };
-    for (let entries = this.#node(ROOT), before = 0; ; ) {
+    for (let entries = this.#node(ROOT), before = 0; ;) {
       const at = choose(entries, before);
       const { count, child } = entries[at] as Entry;
       before += sumOf(entries.slice(0, at));
@@ -201,7 +201,7 @@ export class OrderCounts implements StoredCounts {
 
   /** Does nothing if the block has become empty and was removed. */
   #replace(orderKey: string, block: Entry, pieces: readonly Entry[]): void {
-    for (let number = ROOT; ; ) {
+    for (let number = ROOT; ;) {
       const entries = this.#node(number);
       const at = indexOf(entries, orderKey);
       const entry = entries[at] as Entry;

@@ -58,7 +58,7 @@ export class Recount {
 
   /** Appends order keys that follow all others. Only the last one of each block is looked at. */
   #appendAll(orderKeys: ReadOrderKeys): void {
-    for (let from = 0; from < orderKeys.length; ) {
+    for (let from = 0; from < orderKeys.length;) {
       const at = this.#counts.length - 1;
       const headroom = BLOCK_MEMBERS - (this.#counts[at] as number);
       if (headroom <= 0) {

@@ -173,7 +173,7 @@ export class SortedTable {
   /** The payloads from an index up to, not including, another. */
   payloads(from: number, to: number): string[] {
     const found: string[] = [];
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const run = this.#runWith(at);
       const first = this.#positionIn(run, at);
       const end = Math.min(run.to, first + to - at);

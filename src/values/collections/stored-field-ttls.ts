@@ -17,7 +17,7 @@ export function fieldExpiryAt(bytes: Uint8Array, offset: number): number {
 export function firstFieldExpiryIn(bytes: Uint8Array, offset: number): number {
   let firstMs = 0;
   const countAt = afterVarint(bytes, offset) + varintAt(bytes, offset);
-  for (let at = afterVarint(bytes, countAt); at < bytes.length; ) {
+  for (let at = afterVarint(bytes, countAt); at < bytes.length;) {
     const header = varintAt(bytes, at);
     const lengthAt = afterVarint(bytes, at) + Math.floor(header / 2);
     const payloadAt = afterVarint(bytes, lengthAt);

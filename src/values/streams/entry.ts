@@ -21,7 +21,7 @@ export function nodeOf(packed: string): number | undefined {
 export function unpackEntry(packed: string): readonly string[] {
   const texts: string[] = [];
   const node = nodeOf(packed);
-  for (let at = node === undefined ? 0 : HAS_NODE.length + varintSize(node); at < packed.length; ) {
+  for (let at = node === undefined ? 0 : HAS_NODE.length + varintSize(node); at < packed.length;) {
     const length = varintAt(packed, at);
     at += varintSize(length);
     texts.push(packed.slice(at, at + length));

@@ -33,7 +33,7 @@ interface Part {
 /** Parts of an input: u8 kind | u16 length | payload, until the input ends. */
 function partsOf(input: Buffer): readonly Part[] {
   const parts: Part[] = [];
-  for (let at = 0; at + 3 <= input.length; ) {
+  for (let at = 0; at + 3 <= input.length;) {
     const end = Math.min(input.length, at + 3 + input.readUInt16LE(at + 1));
     parts.push({ kind: input[at] ?? 0, payload: input.subarray(at + 3, end) });
     at = end;

@@ -296,7 +296,7 @@ interface Step {
 /** Steps of an input: u8 spec index | u16 length | payload, until the input ends. */
 function stepsOf(input: Buffer): readonly Step[] {
   const steps: Step[] = [];
-  for (let at = 0; at + 3 <= input.length; ) {
+  for (let at = 0; at + 3 <= input.length;) {
     const end = Math.min(input.length, at + 3 + input.readUInt16LE(at + 1));
     const { name } = participantSpecs[(input[at] ?? 0) % participantSpecs.length] ?? { name: '' };
     steps.push({ name, payload: input.subarray(at + 3, end) });

@@ -86,7 +86,7 @@ export class RangeWorkload implements Workload {
 
   async #readAgain(actor: Actor, [revision, , entries]: Page): Promise<void> {
     const again: Entry[] = [];
-    for (let after: Request | null = []; after !== null; ) {
+    for (let after: Request | null = []; after !== null;) {
       const page = await this.#ask(actor, ['ASOF', revision, 'REV', 'COUNT', 1 + actor.random.below(5), ...after]);
       if (page === null) return;
       again.push(...page[2]);

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { atOnce } from '../../../src/base/in-steps.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeDisk } from '../../../src/node/platform/platform-disk.ts';
 import { silentLogger } from '../../../src/base/log.ts';
 import { openPlatformStore } from '../../../src/node/platform/platform-store.ts';
@@ -146,7 +146,7 @@ class Bench {
   entries(index: IndexDefinition, visitsMax = 1e9, prefix = ''): IndexEntry[] {
     const { start, end } = index.isByKey ? boundsOfPrefix(0, prefix) : { start: boundAt(0), end: boundAt(2 ** 53) };
     const entries: IndexEntry[] = [];
-    for (let next: Uint8Array | null = start; next !== null; ) {
+    for (let next: Uint8Array | null = start; next !== null;) {
       const page = this.data.indexes.read(index, { start: next, end, visitsMax });
       assert(page !== null, 'the index is complete');
       entries.push(...page.entries);
@@ -164,7 +164,7 @@ class Bench {
     assert.deepEqual(names, [...new Set(names)].sort());
     const descending: string[] = [];
     const bounds = boundsOfPrefix(0, 'k1');
-    for (let { end } = bounds; end !== null; ) {
+    for (let { end } = bounds; end !== null;) {
       const { entries, next } = this.data.indexes.read(NAMES, { ...bounds, end, visitsMax, isReverse: true });
       descending.push(...entries.map(nameOf));
       end = next && Buffer.concat([next, Buffer.of(0)]);
@@ -536,9 +536,9 @@ describe('secondary indexes', () => {
     );
   });
 
-  it('sort entries as a comparison of their bytes does, and keep the order of equal ones', () => {
+  it('sort entries as a comparison of their bytes does, and keep the order of equal ones', async () => {
     const name = fc.string({ unit: fc.constantFrom('a', 'b', '\0', '\xff'), maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(name, { maxLength: 300, size: 'max' }), (names) => {
         const writer = new EntryWriter();
         for (const one of names) writer.add(NAMES, put(`shared:${one}`, '', 1), 0);
@@ -550,11 +550,11 @@ describe('secondary indexes', () => {
     );
   });
 
-  it('unpack the entries that they have packed', () => {
+  it('unpack the entries that they have packed', async () => {
     const part = fc.string({ unit: fc.constantFrom('a', 'b', '\0', 'c'.repeat(120)), maxLength: 6 });
     const timestamp = fc.oneof(fc.nat(70_000), fc.maxSafeNat());
     const change = fc.tuple(part, timestamp, fc.boolean(), fc.constantFrom(NAMES, VALUES), fc.maxSafeNat());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 30 }), (changes) => {
         const writer = new EntryWriter();
         for (const [name, at, isDeleted, index, position] of changes)

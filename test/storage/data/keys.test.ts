@@ -2,7 +2,7 @@
  * The layout of keys: order, delimiting, versions, and their fixed bytes.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../../src/base/errors.ts';
 import {
   afterRecord,
@@ -55,8 +55,8 @@ describe('data store: keys', () => {
     assert.equal(hex(encodeElementKey(0x1234, id, '')), '123420' + '808182838485868788ff0001' + '02' + '0001');
   });
 
-  it('are decoded into the parts that were encoded', () => {
-    fc.assert(
+  it('are decoded into the parts that were encoded', async () => {
+    await fc.assert(
       fc.property(address, page, timestamp, ([s, n, k], p, t) => {
         const record = encodeRecordKey(s, n, k);
         const parts = { slot: s, namespace: n, key: k, page: 0, element: '', version: undefined };
@@ -76,9 +76,9 @@ describe('data store: keys', () => {
     );
   });
 
-  it('of elements come apart too, sort as their names do, and lie behind all keys of their slot', () => {
+  it('of elements come apart too, sort as their names do, and lie behind all keys of their slot', async () => {
     const element = fc.tuple(slot, fc.constantFrom('\x80\xff', '\x81\x80'), userKey);
-    fc.assert(
+    await fc.assert(
       fc.property(element, element, address, timestamp, (a, b, [s, n, k], t) => {
         const [x, y] = [encodeElementKey(...a), encodeElementKey(...b)];
         const [slotOfA, id, name] = a;
@@ -96,8 +96,8 @@ describe('data store: keys', () => {
     );
   });
 
-  it('sort as slot, namespace and raw user key do, and pages behind the key record by number', () => {
-    fc.assert(
+  it('sort as slot, namespace and raw user key do, and pages behind the key record by number', async () => {
+    await fc.assert(
       fc.property(address, address, page, page, (a, b, p, q) => {
         const [x, y] = [encodeRecordKey(...a), encodeRecordKey(...b)];
         assert.equal(Math.sign(Buffer.compare(x, y)), compareAddresses(a, b));
@@ -110,8 +110,8 @@ describe('data store: keys', () => {
     );
   });
 
-  it('are never a prefix of one another, so versions lie directly under their record, youngest first', () => {
-    fc.assert(
+  it('are never a prefix of one another, so versions lie directly under their record, youngest first', async () => {
+    await fc.assert(
       fc.property(address, address, timestamp, timestamp, page, (a, b, t, u, p) => {
         const x = encodeRecordKey(...a);
         for (const y of [encodeRecordKey(...b), encodePageKey(x, p), encodePageKey(encodeRecordKey(...b), p)]) {
@@ -125,8 +125,8 @@ describe('data store: keys', () => {
     );
   });
 
-  it('ranges hold exactly the records that they name, with all their versions', () => {
-    fc.assert(
+  it('ranges hold exactly the records that they name, with all their versions', async () => {
+    await fc.assert(
       fc.property(address, address, timestamp, page, (a, b, t, p) => {
         const [s, n, k] = a;
         const record = encodeRecordKey(...b);
@@ -145,8 +145,8 @@ describe('data store: keys', () => {
     assert.equal(isWithin(Buffer.of(0x80), allRecords()), false);
   });
 
-  it('the key behind a record comes before the next record', () => {
-    fc.assert(
+  it('the key behind a record comes before the next record', async () => {
+    await fc.assert(
       fc.property(address, address, (a, b) => {
         const [x, y] = [encodeRecordKey(...a), encodeRecordKey(...b)];
         if (Buffer.compare(x, y) < 0) assert.ok(Buffer.compare(afterRecord(x), y) <= 0);
@@ -156,8 +156,8 @@ describe('data store: keys', () => {
     assert.throws(noBound);
   });
 
-  it('other bytes are refused as damage, never misread', () => {
-    fc.assert(
+  it('other bytes are refused as damage, never misread', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 24 }), (bytes) => {
         try {
           const decoded = decodeRecordKey(bytes);

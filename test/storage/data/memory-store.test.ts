@@ -2,7 +2,7 @@
  * The double itself: the data that it keeps and loses in a crash; equal seeds give equal results.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type KeyValueStore, writeBatch } from '../../../src/storage/data/key-value-store.ts';
 import { syncWriteAhead } from '../../../src/storage/data/checkpoint.ts';
 import { type CrashKind, MemoryDevice } from '../../doubles/memory-store.ts';
@@ -126,14 +126,14 @@ describe('the double of LevelDB', () => {
 });
 
 describe('the sorted map of the doubles', () => {
-  it('behaves as a sorted array does, and its views do not change', () => {
+  it('behaves as a sorted array does, and its views do not change', async () => {
     const key = fc.integer({ min: 0, max: 300 }).map((n) => String.fromCharCode(n & 255, n >> 8));
     const step = fc.oneof(
       fc.record({ do: fc.constant('set' as const), key }),
       fc.record({ do: fc.constant('delete' as const), key }),
       fc.record({ do: fc.constantFrom('view' as const, 'copy' as const), key }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
         let map = new SortedMap();
         const twin = new Map<string, Uint8Array>();

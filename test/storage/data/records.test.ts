@@ -2,7 +2,7 @@
  * The seal of records: its bytes are fixed, and a record with any other seal is refused.
  */
 import { strict as assert } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KahunaError } from '../../../src/base/errors.ts';
 import { encodeRecordKey } from '../../../src/storage/data/keys.ts';
 import {
@@ -33,8 +33,8 @@ describe('data store: sealed records', () => {
     );
   });
 
-  it('open to what was sealed', () => {
-    fc.assert(
+  it('open to what was sealed', async () => {
+    await fc.assert(
       fc.property(timestamp, payload, (t, bytes) => {
         const sealed = sealRecord(KEY, t, bytes);
         const opened = openRecord(KEY, sealed);

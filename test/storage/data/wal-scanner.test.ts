@@ -236,7 +236,7 @@ async function fileOfLevelDb(): Promise<Buffer> {
 function batchesOf(file: Buffer): { start: number; end: number }[] {
   const found: { start: number; end: number }[] = [];
   let start = -1;
-  for (let at = 0; at < file.length; ) {
+  for (let at = 0; at < file.length;) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
     if (left < 7) {
       at += left;

@@ -1,7 +1,7 @@
 /**
  * Arguments. There are few keys, so that commands often use the same one, and limits of numbers occur often.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { ttlMark } from '../steps.ts';
 

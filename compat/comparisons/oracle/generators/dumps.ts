@@ -1,5 +1,5 @@
 /** DUMP, and RESTORE of payloads that every Redis since 5.0 takes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { junk, key, options, value, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

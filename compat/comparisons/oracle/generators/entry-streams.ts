@@ -1,5 +1,5 @@
 /** Redis's streams: every command of the group, with ids that meet and ids at the ends of what 64 bits hold. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { integerText, key, list, options, value, weighted, words, type Words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

@@ -1,5 +1,5 @@
 /** Libraries of functions: most functions are the scripts, with keys and arguments as parameters. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { integerText, key, list, maybe, value, weighted, type Words, words } from './arguments.ts';
 import { SCRIPTS } from './scripts.ts';

@@ -1,7 +1,7 @@
 /**
  * Commands for keys of any type, and their expiry.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import {
   database,

@@ -1,5 +1,5 @@
 /** Geo: every command of the group. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { floatText, key as anyKey, list, maybe, options, value, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

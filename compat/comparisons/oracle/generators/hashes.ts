@@ -1,5 +1,5 @@
 /** Hashes: every command of the group. Those for fields that expire are drawn for the newer servers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import {
   drawnCount,

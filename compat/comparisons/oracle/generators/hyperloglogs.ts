@@ -1,7 +1,7 @@
 /**
  * HyperLogLogs. In Redis PFCOUNT keeps the count in the value, where GET would show it: it is drawn for keys of its own.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { key, list, value, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

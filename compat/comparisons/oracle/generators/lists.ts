@@ -1,5 +1,5 @@
 /** Lists: every command of the group that Redis 7.0 has. Those that wait soon give up. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { integerText, key, list, options, value, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

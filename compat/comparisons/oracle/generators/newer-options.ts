@@ -1,5 +1,5 @@
 /** Commands and options of Redis 8.8 and Valkey 9.1, apart from those for streams and for the expiry of fields. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import {
   floatText,

@@ -2,7 +2,7 @@
  * The stream commands and options of Redis 8, and approximate trimming. They need streams with many entries, groups and
  * pending entries, which scripts build with one command.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { oldStreamDump } from '../../../../test/values/old-stream-dump.ts';
 import { list, options, weighted, words, type Words } from './arguments.ts';

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { integerText, key, list, value, weighted, words, type Words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

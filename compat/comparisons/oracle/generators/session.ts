@@ -1,7 +1,7 @@
 /**
  * Commands that use or change the state of a connection, and those that describe the server.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { database, integerText, key, list, maybe, options, value, weighted, type Words, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

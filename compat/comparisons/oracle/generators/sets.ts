@@ -1,5 +1,5 @@
 /** Sets: every command of the group that Redis 7.0 has, except SPOP, which leaves other members on each server. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { drawnCount, elementScan, integerText, key, list, value, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

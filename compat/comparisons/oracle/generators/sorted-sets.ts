@@ -1,5 +1,5 @@
 /** Sorted sets: every command of the group that Redis 7.0 has. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import {
   floatText,

@@ -1,5 +1,5 @@
 /** SORT and SORT_RO. What leaves the order open is drawn without LIMIT, and compared in any order. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { integerText, key, list, options, weighted, words } from './arguments.ts';
 import type { CommandGenerator } from './table.ts';

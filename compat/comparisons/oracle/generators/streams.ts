@@ -1,7 +1,7 @@
 /**
  * Streams of commands: single ones, damaged ones, and sequences that are unlikely at random.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import { type ClientIndex, type Delivery, numbered, type Step, type Stream } from '../steps.ts';
 import { integerText, junk, key, list, options, pattern, value, weighted, words, type Words } from './arguments.ts';

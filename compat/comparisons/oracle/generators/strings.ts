@@ -1,5 +1,5 @@
 /** Strings and bitmaps: every command of the two groups that Redis 7.0 has. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 import {
   bitOffset,

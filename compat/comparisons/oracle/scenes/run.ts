@@ -49,7 +49,7 @@ export async function runScenes(run: SceneRun): Promise<StepResult> {
     failures += 1;
     console.log(`\nDIFFERENCE  ${target.name} ${kind.name} seed ${seed}, scene ${index}\n${played.difference}`);
     const flags = `--oracle redis-7 --target ${target.name} --kind ${kind.name} --seed ${seed} --runs ${index + 1}`;
-    console.log(`  again: npx tsx compat/comparisons/oracle/run.ts ${flags}\n`);
+    console.log(`  again: node compat/comparisons/oracle/run.ts ${flags}\n`);
   }
   const result: StepResult = {
     name: `${target.name} ${kind.name} seed ${seed}`,

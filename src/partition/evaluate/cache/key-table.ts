@@ -134,7 +134,7 @@ export class KeyTable {
   }
 
   #linkAll(first: ResidentKey | undefined): void {
-    for (let at = first; at !== undefined; ) {
+    for (let at = first; at !== undefined;) {
       const next: ResidentKey | undefined = at.next;
       this.#link(at);
       at = next;

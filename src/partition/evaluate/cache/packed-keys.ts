@@ -239,7 +239,7 @@ export class PackedKeys {
   }
 
   #linkAll(first: number): void {
-    for (let address = first; address !== NO_RECORD; ) {
+    for (let address = first; address !== NO_RECORD;) {
       const next = this.#field(address, NEXT_AT);
       this.#link(address);
       address = next;

@@ -179,7 +179,7 @@ export class Expiries {
   #deleteDue(): void {
     const { view } = this.#evaluator;
     this.#evaluator.beginInBackground();
-    for (let count = 0; count < EXPIRED_PER_CYCLE_MAX; ) {
+    for (let count = 0; count < EXPIRED_PER_CYCLE_MAX;) {
       const resident = this.heap.takeDue(view.nowMs);
       if (resident === undefined) break;
       // A key that a transaction holds is scheduled again when it is released (local-participants.ts).

@@ -64,7 +64,7 @@ export class ExpiryHeap {
   /** The number of nodes whose time has come, up to `countMax`. */
   dueCount(nowMs: number, countMax: number): number {
     let count = 0;
-    for (const open = [0]; open.length > 0 && count < countMax; ) {
+    for (const open = [0]; open.length > 0 && count < countMax;) {
       const at = open.pop() ?? 0;
       if ((this.#times[at] ?? Number.POSITIVE_INFINITY) > nowMs) continue;
       count++;

@@ -236,7 +236,7 @@ export function waiterAfter(waiters: readonly Waiter[], last: Waiter | null): Wa
 
 function countBefore(waiters: readonly Waiter[], waiter: Waiter): number {
   let low = 0;
-  for (let high = waiters.length; low < high; ) {
+  for (let high = waiters.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (isBefore(waiters[middle] as Waiter, waiter)) low = middle + 1;
     else high = middle;

@@ -120,7 +120,7 @@ export async function readRevisionValues(
     return value instanceof PagedString ? latin1Of(value.joined()) : null;
   };
   const values: (string | null)[] = [];
-  for (let bytes = 0; values.length < names.length && bytes < REVISIONS_BYTES; ) {
+  for (let bytes = 0; values.length < names.length && bytes < REVISIONS_BYTES;) {
     const first = values.length;
     const next = names
       .slice(first, first + REVISIONS_PER_READ)

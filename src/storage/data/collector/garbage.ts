@@ -238,7 +238,7 @@ export class Garbage implements SupersededVersions {
   async #collectTombstones(writer: BatchWriter, budget: StepBudget): Promise<void> {
     if (!this.#isClean()) return;
     // Tombstones that are put back during this call wait for the next sync.
-    for (let left = this.#tombstones.length; left > 0 && budget.left > 0; ) {
+    for (let left = this.#tombstones.length; left > 0 && budget.left > 0;) {
       const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_READS_MAX, budget.left));
       left -= chunk.length;
       this.#tombstoneBytes -= keyBytes(chunk);
@@ -314,7 +314,7 @@ export class Garbage implements SupersededVersions {
   /** The versions at the head of the queue that the floor has passed. They stay in the queue. */
   #dueSuperseded(floor: Timestamp, budget: StepBudget): readonly Superseded[] {
     const chunk: Superseded[] = [];
-    for (let steps = 0, reads = 0; chunk.length < CHUNK_COUNT_MAX && reads < CHUNK_READS_MAX && steps < budget.left; ) {
+    for (let steps = 0, reads = 0; chunk.length < CHUNK_COUNT_MAX && reads < CHUNK_READS_MAX && steps < budget.left;) {
       const next = this.#superseded[this.#supersededHead + chunk.length];
       if (next === undefined || next.supersededAt > floor) break;
       chunk.push(next);

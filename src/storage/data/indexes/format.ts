@@ -124,7 +124,7 @@ export function decodeEntry({ isByKey }: IndexDefinition, view: DataView, at: nu
   const key = Buffer.allocUnsafe(SLOT_BYTES + slotStart - start);
   key[0] = view.getUint8(slotStart);
   key[1] = view.getUint8(slotStart + 1);
-  for (let from = start, to = SLOT_BYTES; from < slotStart; ) key[to++] = view.getUint8(from++);
+  for (let from = start, to = SLOT_BYTES; from < slotStart;) key[to++] = view.getUint8(from++);
   const position = isByKey ? 0 : getPosition(bytesOf(view), at + HEAD_BYTES);
   return { position, key, timestamp: timestampAt(view, at) };
 }

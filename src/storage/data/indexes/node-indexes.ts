@@ -261,7 +261,7 @@ export class NodeIndexes implements Indexes {
   }
 
   async #work(): Promise<void> {
-    for (let pauseMs = ROUND_MS; this.#isRoundDue; ) {
+    for (let pauseMs = ROUND_MS; this.#isRoundDue;) {
       await this.#pause(pauseMs);
       if (this.#isClosed) break;
       this.#isRoundDue = false;

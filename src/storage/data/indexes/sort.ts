@@ -21,7 +21,7 @@ const BYTE_VALUES = 256;
 export function* sortedOffsets(view: DataView): InSteps<Int32Array> {
   const room = new Int32Array(Math.floor(view.byteLength / HEAD_BYTES));
   const offsets = room.subarray(0, findEntries(view, view.byteLength, room));
-  if (offsets.length > 1) for (const sort = new RadixSort(view, offsets); sort.step(); ) yield;
+  if (offsets.length > 1) for (const sort = new RadixSort(view, offsets); sort.step();) yield;
   return offsets;
 }
 
@@ -55,7 +55,7 @@ class RadixSort {
   /** True if more steps must follow. */
   step(): boolean {
     const parts = this.#parts;
-    for (let count = 0; parts.length > 0; ) {
+    for (let count = 0; parts.length > 0;) {
       if (count >= SORTED_PER_STEP) return true;
       const depth = parts.pop() ?? 0;
       const end = parts.pop() ?? 0;

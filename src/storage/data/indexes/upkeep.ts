@@ -262,7 +262,7 @@ export class Upkeep {
 
   async #deleteBlocks({ index, id }: RunName, first: number, end: number): Promise<void> {
     const { store, writer } = this.#background;
-    for (let number = first; number < end && !this.#background.isClosed(); ) {
+    for (let number = first; number < end && !this.#background.isClosed();) {
       const batch = store.batch();
       const stepEnd = Math.min(end, number + DELETED_PER_STEP);
       while (number < stepEnd) batch.delete(blockKey(index, id, number++));

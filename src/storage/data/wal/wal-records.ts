@@ -34,7 +34,7 @@ export function declaredLength(bytes: Uint8Array, at: number): number {
 /** All complete batches from `from` on. After invalid data it continues with the next block, as LevelDB does. */
 export function* batchesFrom(bytes: Uint8Array, from: number): Generator<Uint8Array> {
   let parts: Uint8Array[] = [];
-  for (let at = from; at < bytes.length; ) {
+  for (let at = from; at < bytes.length;) {
     const left = BLOCK_BYTES - (at % BLOCK_BYTES);
     const length = payloadLength(bytes, at);
     if (length === undefined) {
