@@ -37,7 +37,7 @@ export class LeftOutKeys {
 
   add({ database, key }: KeyAt): void {
     const name = key.toString('latin1');
-    this.#databases.set(name, (this.#databases.get(name) ?? new Set<number>()).add(database));
+    this.#databases.getOrInsert(name, new Set()).add(database);
   }
 
   /** The source has deleted these keys. */

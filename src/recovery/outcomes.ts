@@ -90,9 +90,7 @@ function changedKeys({ records }: DecodedEntry): Map<Timestamp, string[]> {
   for (const { key, timestamp } of records) {
     const namespace = namespaceOfRecord(key);
     if (namespace === TRANSACTION_NAMESPACE || namespace >= NAMESPACE_COUNT || !isKeyRecord(key)) continue;
-    const keys = changed.get(timestamp) ?? [];
-    keys.push(decodeRecordKey(key).key);
-    changed.set(timestamp, keys);
+    changed.getOrInsert(timestamp, []).push(decodeRecordKey(key).key);
   }
   return changed;
 }

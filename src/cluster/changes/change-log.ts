@@ -135,8 +135,7 @@ export class ChangeLog implements ChangeListener {
   }
 
   changed(partition: GroupId, changes: readonly KeyChange[]): void {
-    const pending = this.#pending.get(partition) ?? [];
-    this.#pending.set(partition, pending);
+    const pending = this.#pending.getOrInsert(partition, []);
     for (const change of changes) {
       // Reported again.
       if (change.timestamp <= this.#closed) continue;

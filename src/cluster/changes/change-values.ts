@@ -74,9 +74,7 @@ async function someValues(host: ChangeValuesHost, changes: readonly KeyChange[])
     if (change.kind !== 'set' || valueTypeOf(change) !== VALUE_TYPES.string) return;
     values[at] = undefined;
     const group = host.topology.groupOf(change.key);
-    const names = named.get(group) ?? [];
-    names.push({ at, name: { key: change.key, revision: change.timestamp } });
-    named.set(group, names);
+    named.getOrInsert(group, []).push({ at, name: { key: change.key, revision: change.timestamp } });
   });
   const database = changes.find((change) => change.kind === 'set')?.database ?? 0;
   await Promise.all(

@@ -89,9 +89,7 @@ export class Bootstrap {
 
   /** Returns true if this completes the bootstrap of the group. */
   #noteBlank(replica: BootstrapReplica, from: NodeId): boolean {
-    const blank = this.#blank.get(replica.group) ?? new Set<NodeId>();
-    this.#blank.set(replica.group, blank);
-    blank.add(from);
+    this.#blank.getOrInsert(replica.group, new Set()).add(from);
     return this.#missing(replica).length === 0 && replica.bootstrap();
   }
 

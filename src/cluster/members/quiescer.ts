@@ -264,9 +264,7 @@ export class Quiescer {
   // -------------------------------------------------------------------------------------------------------------
 
   #partner(node: NodeId): Partner {
-    const partner = this.#partners.get(node) ?? new Partner(node);
-    this.#partners.set(node, partner);
-    return partner;
+    return this.#partners.getOrInsertComputed(node, () => new Partner(node));
   }
 }
 

@@ -308,8 +308,7 @@ export class NodeReplicas {
     const slots = { ...(stored.applied.state.slots ?? firstSpan ?? placed) };
     const slotOf = isMetadata ? (): Slot => METADATA_SLOT : slotWithin(slots);
     const reader = new RecordReader(data, platform, slotOf);
-    const names = this.#names.get(data) ?? new IndexedNames(data.indexes);
-    this.#names.set(data, names);
+    const names = this.#names.getOrInsertComputed(data, () => new IndexedNames(data.indexes));
     return new Replica(
       host,
       {

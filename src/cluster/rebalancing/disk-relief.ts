@@ -40,8 +40,7 @@ export class DiskRelief {
   async #sendShrunk(nodes: readonly NodeId[]): Promise<void> {
     const { disks, replicas, snapshots } = this.#host;
     for (const node of nodes) {
-      const largest = this.#largestBytes.get(node) ?? new Map<GroupId, number>();
-      this.#largestBytes.set(node, largest);
+      const largest = this.#largestBytes.getOrInsert(node, new Map());
       for (const replica of [...replicas.values()]) {
         if (!isLeftBehind(replica, node)) continue;
         const { group } = replica;

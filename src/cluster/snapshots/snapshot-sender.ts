@@ -264,9 +264,7 @@ export class SnapshotSender {
   }
 
   #windowOf(node: NodeId): BacklogWindow {
-    const window = this.#windows.get(node) ?? new BacklogWindow();
-    this.#windows.set(node, window);
-    return window;
+    return this.#windows.getOrInsertComputed(node, () => new BacklogWindow());
   }
 
   async #withBacklog<T>(replica: Replica, start: BacklogStart, use: (backlog: Backlog) => Promise<T>): Promise<T> {

@@ -32,9 +32,7 @@ export function randomElements({ random }: Pick<View, 'random'>, elements: Eleme
   const candidates = new Map<number, number>();
   const next = (): number => {
     const drawn = random.u32() % size;
-    const candidate = candidates.get(drawn) ?? nextDifferent();
-    candidates.set(drawn, candidate);
-    return candidate;
+    return candidates.getOrInsertComputed(drawn, nextDifferent);
   };
   return { list, count: -count, next };
 }

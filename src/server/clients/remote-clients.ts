@@ -114,7 +114,7 @@ export class RemoteClients implements LocalClients {
   #addSource(id: number, source: number): number {
     const target = this.#clients.get(id);
     if (target === undefined) return 0;
-    this.#sources.set(target, (this.#sources.get(target) ?? new Set<number>()).add(source));
+    this.#sources.getOrInsert(target, new Set()).add(source);
     return 1;
   }
 

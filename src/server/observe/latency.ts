@@ -21,8 +21,7 @@ export class LatencyMonitor {
 
   /** The caller has checked the threshold. */
   record(event: string, latencyMs: number, wallSeconds: number): void {
-    const series = this.#series.get(event) ?? { name: event, samples: [], maxMs: 0 };
-    this.#series.set(event, series);
+    const series = this.#series.getOrInsertComputed(event, () => ({ name: event, samples: [], maxMs: 0 }));
     const rounded = Math.round(latencyMs);
     series.maxMs = Math.max(series.maxMs, rounded);
     const last = series.samples.at(-1);

@@ -105,9 +105,7 @@ function infoOf(
   return names.map((name) => {
     const entry = table.findByFullName(name.toString('latin1'));
     if (entry === undefined) return null;
-    const description = described.get(entry) ?? finish(commandInfo(entry, isPart));
-    described.set(entry, description);
-    return description;
+    return described.getOrInsertComputed(entry, () => finish(commandInfo(entry, isPart)));
   });
 }
 

@@ -140,12 +140,7 @@ export class Replay {
   }
 
   #group(id: GroupId): ReplayedGroup {
-    let group = this.#groups.get(id);
-    if (group === undefined) {
-      group = { state: new GroupState(), entries: [], firstIndex: 1 };
-      this.#groups.set(id, group);
-    }
-    return group;
+    return this.#groups.getOrInsertComputed(id, () => ({ state: new GroupState(), entries: [], firstIndex: 1 }));
   }
 
   #damaged(flush: ScannedFlush, what: string): Error {

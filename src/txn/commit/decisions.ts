@@ -53,9 +53,8 @@ export class Decisions {
 
   addSettled(anchor: GroupId, ids: readonly TransactionId[]): void {
     if (ids.length === 0) return;
-    const settled = this.#settled.get(anchor) ?? [];
+    const settled = this.#settled.getOrInsert(anchor, []);
     settled.push(...ids);
-    this.#settled.set(anchor, settled);
     if (settled.length >= SETTLED_MAX) this.forgetSettled();
     else this.#timer ??= this.#host.timers.after(SETTLED_KEPT_MS, () => this.forgetSettled());
   }

@@ -154,10 +154,7 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
     super(source);
     this.fetching = this;
     for (const answer of answers.toReversed()) {
-      const text = textOf(answer.call);
-      const same = this.#answers.get(text) ?? [];
-      this.#answers.set(text, same);
-      same.push(answer);
+      this.#answers.getOrInsert(textOf(answer.call), []).push(answer);
     }
   }
 

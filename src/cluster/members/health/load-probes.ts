@@ -101,8 +101,7 @@ export class LoadProbes implements Load {
   #probe(node: NodeId, isBusy: boolean): void {
     const { clock } = this.#host.messenger.platform;
     const sentMs = clock.monotonicMs();
-    const samples = this.#samplesMs.get(node) ?? [];
-    this.#samplesMs.set(node, samples);
+    const samples = this.#samplesMs.getOrInsert(node, []);
     void this.#calls.call(node, LOAD_PROBE, { id: this.#calls.nextId(), isBusy }, PROBE_MS).then((echo) => {
       if (echo === null || this.#samplesMs.get(node) !== samples) return;
       addSample(samples, clock.monotonicMs() - sentMs);
