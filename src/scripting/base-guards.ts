@@ -28,8 +28,6 @@ const EXACT_DIGITS = 15;
 const TWO_64 = 2 ** 64;
 /** Lua's limit for the stack of a native function. */
 const STACK_SLOTS_MAX = 8_000;
-/** Array items that are moved for one unit of work. */
-const ITEMS_PER_UNIT = 4;
 
 /** `threads` provides protected calls in which a script can pause. */
 export function baseGuards(
@@ -191,22 +189,6 @@ function unsigned64(text: string, base: number): number {
   const value = Number.parseInt(text, base);
   if (Math.abs(value) > TWO_64) return TWO_64;
   return value < 0 ? TWO_64 + value : Math.abs(value);
-}
-
-/** Charges functions that may move or compare a whole array. */
-export function tableGuards(lua: Lua, budget: Budget): Readonly<Record<string, GuardMaker>> {
-  const charged: GuardMaker = (native) => (L) => {
-    if (lua.type(L, 1) === TYPE.table) budget.charge(L, lua.arraySize(lua.pointerAt(lua.slot(L, 1))) / ITEMS_PER_UNIT);
-    return native(L);
-  };
-  // Adding or removing at the end moves no items.
-  const chargedWithin =
-    (argumentsWithin: number): GuardMaker =>
-    (native) => {
-      const whole = charged(native);
-      return (L) => (lua.top(L) < argumentsWithin ? native(L) : whole(L));
-    };
-  return { insert: chargedWithin(3), remove: chargedWithin(2), sort: charged, concat: charged };
 }
 
 /**

@@ -13,7 +13,7 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/platform.ts';
 import { cString, FUNCTION_NOT_FOUND } from '../resp/errors.ts';
 import { ErrorReply, type Reply, ReplyError } from '../resp/reply.ts';
-import { baseGuards, osLibrary, tableGuards } from './base-guards.ts';
+import { baseGuards, osLibrary } from './base-guards.ts';
 import { Budget, type BudgetLimits } from './budget.ts';
 import { CompiledScripts } from './compiled-scripts.ts';
 import { Converter } from './convert.ts';
@@ -32,6 +32,7 @@ import { Registrations } from './registrations.ts';
 import { Sandbox } from './sandbox.ts';
 import type { EngineKind, ScriptLog, ScriptRun } from './script-run.ts';
 import { stringGuards } from './string-guards.ts';
+import { tableGuards } from './table-guards.ts';
 import { coroutineGuards, ScriptThreads } from './threads.ts';
 import type { LuaModule, LuaState } from './wasm.ts';
 

@@ -1,10 +1,10 @@
 /**
- * Guards for the integer arguments of native functions. The engine's C code converts a number to 32 bits, and saturates.
+ * Guards for the integer arguments of native functions. The engine's C code saturates a number to 32 bits.
  * Redis on x86 converts it to 64 bits, where a value out of range becomes the smallest integer. It uses the result as a
  * position in a string, or cuts it to an `int`. A guard replaces a wide number by a narrow one with the same effect.
  */
 import { INT32_MAX } from '../base/bytes.ts';
-import { type Lua, TYPE } from './lua.ts';
+import type { Lua } from './lua.ts';
 import { toInteger32, toInteger64 } from './numbers.ts';
 import type { GuardMaker, Sandbox } from './sandbox.ts';
 
@@ -16,7 +16,7 @@ export function guardIntegers(lua: Lua, sandbox: Sandbox): void {
     (L) => {
       const end = last < 0 ? lua.top(L) + 1 + last : last;
       for (let index = first; index <= end; index++) {
-        const value = lua.type(L, index) === TYPE.number ? lua.numberAt(lua.slot(L, index)) : 0;
+        const value = lua.numberOrZero(L, index);
         if (Math.abs(value) <= INT32_MAX) continue;
         lua.api.lua_pushnumber(L, convert(value));
         lua.api.lua_replace(L, index);

@@ -49,7 +49,7 @@ const STATE_STACK = 32;
 const STATE_CALLS = 52;
 const STATE_ALLOW_HOOK = 57;
 const STATE_HANDLER = 116;
-const VALUE_BYTES = 16;
+export const VALUE_BYTES = 16;
 const VALUE_TYPE = 8;
 const STRING_HASH = 8;
 const STRING_LENGTH = 12;
@@ -365,6 +365,13 @@ export class Lua extends LuaInstance {
   /** As luaL_optinteger: `fallback` if the argument is absent or nil. Exact as far as a double is. */
   optionalNumber(L: LuaState, index: number, fallback: number): number {
     return this.type(L, index) <= TYPE.nil ? fallback : this.checkNumber(L, index);
+  }
+
+  /** The argument as a number, also from text like '1e12'; 0 if it is not numeric. */
+  numberOrZero(L: LuaState, index: number): number {
+    const type = this.type(L, index);
+    if (type === TYPE.number) return this.numberAt(this.slot(L, index));
+    return type === TYPE.string ? this.api.lua_tonumber(L, index) : 0;
   }
 
   /** Any value as text: strings, numbers, booleans and nil like `tostring`, others by type and address. */

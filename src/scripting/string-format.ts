@@ -22,7 +22,7 @@ export function widenIntegers(lua: Lua, L: LuaState): void {
     const [text, flags = '', width = '', precision, kind] = match;
     if (kind === undefined) continue;
     argument++;
-    if (kind === 'c' && !(Math.abs(numberOf(lua, L, argument)) <= INT32_MAX)) {
+    if (kind === 'c' && !(Math.abs(lua.numberOrZero(L, argument)) <= INT32_MAX)) {
       // Redis converts this argument directly to an `int`, whose lowest byte is 0 for a value out of range.
       lua.api.lua_pushnumber(L, 0);
       lua.api.lua_replace(L, argument);
@@ -39,21 +39,14 @@ export function widenIntegers(lua: Lua, L: LuaState): void {
 }
 
 function holdsWideNumber(lua: Lua, L: LuaState, count: number): boolean {
-  for (let index = 2; index <= count; index++) if (!isNarrow(numberOf(lua, L, index))) return true;
+  for (let index = 2; index <= count; index++) if (!isNarrow(lua.numberOrZero(L, index))) return true;
   return false;
-}
-
-/** The argument as a number, also from text like '1e12'; 0 if it is not numeric. */
-function numberOf(lua: Lua, L: LuaState, index: number): number {
-  const type = lua.type(L, index);
-  if (type === TYPE.number) return lua.numberAt(lua.slot(L, index));
-  return type === TYPE.string ? lua.api.lua_tonumber(L, index) : 0;
 }
 
 /** The integer to print here; null if the native function handles the argument correctly. */
 function wideInteger(lua: Lua, L: LuaState, kind: string, argument: number): bigint | null {
   if (argument === 0 || !INTEGER_KINDS.includes(kind.toLowerCase()) || 'DIOU'.includes(kind)) return null;
-  const value = numberOf(lua, L, argument);
+  const value = lua.numberOrZero(L, argument);
   if (isNarrow(value) || (isSigned(kind) && Math.abs(value) <= INT32_MAX)) return null;
   return BigInt(toInteger64(value));
 }

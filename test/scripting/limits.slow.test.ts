@@ -71,6 +71,9 @@ const GREEDY: Readonly<Record<string, string>> = {
   'cjson modules': 'local t = {} while true do t[#t+1] = cjson.new() end',
 };
 
+/** Lua finds the length of `t` by doubling, so it is 2^29. */
+const SPARSE = `local t = {${Array.from({ length: 30 }, (_, i) => `[${2 ** i}]=1`)}}`;
+
 /** Scripts that fail by Lua's own limits, which the script may catch. */
 const REFUSED: Readonly<Record<string, readonly [script: string, error: RegExp]>> = {
   'deep recursion': ['local function f() return 1 + f() end return f()', /stack overflow/],
@@ -85,6 +88,12 @@ const REFUSED: Readonly<Record<string, readonly [script: string, error: RegExp]>
   'unpack to the length': ['return unpack({1, 2}, -2^31+1)', /too many results to unpack/],
   'unpack with texts': ["return unpack({}, 'nan', '1e10')", /too many results to unpack/],
   'unpack the other way': ['return unpack({}, -2^31, 2^31-1)', /too many results to unpack/],
+  'table.insert far before the start': ['table.insert({}, -2^31+1, 1)', /would pass more than/],
+  'table.insert at a text': ["table.insert({}, '-1e9', 1)", /would pass more than/],
+  'table.insert into a sparse table': [`${SPARSE} table.insert(t, 1, 0)`, /would pass more than/],
+  'table.remove from a sparse table': [`${SPARSE} table.remove(t, 1)`, /would pass more than/],
+  'table.sort of a sparse table': [`${SPARSE} table.sort(t, rawequal)`, /would pass more than/],
+  'table.foreachi of a sparse table': [`${SPARSE} table.foreachi(t, getmetatable)`, /would pass more than/],
   parentheses: ["return assert(loadstring('return '..('('):rep(1000)..('1')..(')'):rep(1000)))", /syntax levels/],
   'functions in functions': [
     "return assert(loadstring(('return function() '):rep(1000)..(' end'):rep(1000)))",
