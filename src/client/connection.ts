@@ -18,6 +18,7 @@ export function createConnection(redis: Redis, options: RedisOptions): Redis {
     reconnectOnError: null,
     enableAutoPipelining: false,
     enableReadyCheck: false,
+    maintNotifications: 'disabled',
     commandTimeout: undefined,
     socketTimeout: undefined,
     ...options,

@@ -468,6 +468,18 @@ describe('client', () => {
     await assert.rejects(last, /enough/);
   });
 
+  it('causes no error reply when it opens its own connections', async () => {
+    const { redis } = await connect();
+    await redis.config('RESETSTAT');
+    const kahuna = await Kahuna.connect([{ host: '127.0.0.1', port: redis.options.port }]);
+    try {
+      await kahuna.transaction((transaction) => transaction.set('quiet', '1'));
+    } finally {
+      await kahuna.close();
+    }
+    assert.doesNotMatch(await redis.info('errorstats'), /errorstat_/);
+  });
+
   it('refuses wrong arguments without the server', async () => {
     const { kahuna, relay } = await connect();
     relay.isSilent = true;
