@@ -17,7 +17,7 @@ type Signal = (typeof SIGNALS)[number];
 
 /** Above 1, so that the machine's memory is reached before V8 spends its time on collections near the limit. */
 const HEAP_PER_MEMORY = 1.25;
-/** A larger young generation is no faster (bench: compat/bench/runtime-flags.ts). */
+/** V8's own limit is higher, but gains no speed (bench: compat/bench/runtime-flags.ts). */
 const YOUNG_MB_MAX = 48;
 const YOUNG_PER_MEMORY = 1 / 64;
 /** Leaves JavaScript the stack that it has on a main thread, for which the limits of Lua scripts are made. */

@@ -1,7 +1,7 @@
 /**
  * The systems and versions of Node.js that Kahuna runs on. Each program checks them before it imports anything else. So
- * this file, the programs' entry files and their static imports keep to the syntax of Node.js 12: no `?.`, no `??`, and
- * no `await` at the top level.
+ * this file, the programs' entry files and their static imports use no syntax that is newer than
+ * Node.js 18, and no newer function before the check.
  */
 
 const SYSTEMS: readonly string[] = ['linux', 'darwin'];

@@ -1,6 +1,6 @@
 /**
- * Compiles with the TypeScript of the current folder: `node compile.mjs TSCONFIG…`. Unlike tsc, it checks the declarations of
- * Kahuna but not those of Node.js and of three copies of ioredis, which would take most of the time.
+ * Compiles with the TypeScript of the current folder: `node compile.mjs TSCONFIG…`. Unlike tsc, it checks the
+ * declarations of Kahuna but not those of Node.js and of three copies of ioredis, which would take most of the time.
  */
 import { createRequire } from 'node:module';
 

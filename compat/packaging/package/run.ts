@@ -19,7 +19,7 @@ const OPTIONS = {
 } as const;
 
 /** Both differ from the version that Kahuna pins, so npm nests another copy in the package. */
-const IOREDIS = { newer: '6.0.0', older: '5.11.1' };
+const IOREDIS = { usual: '6.0.0', older: '5.11.1' };
 /** The last release that can resolve modules without `exports`. */
 const TYPESCRIPT = 'typescript@6.0.3';
 const COMPILER_OPTIONS = {
@@ -56,7 +56,7 @@ async function installTarball(): Promise<void> {
     project,
     tarball,
     TYPESCRIPT,
-    `ioredis@${IOREDIS.newer}`,
+    `ioredis@${IOREDIS.usual}`,
     `older-ioredis@npm:ioredis@${IOREDIS.older}`,
   );
   assert.ok(readdirSync(join(project, 'node_modules/kahuna/node_modules')).includes('ioredis'));

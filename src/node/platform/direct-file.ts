@@ -8,7 +8,6 @@
  * extended to whole pages with the bytes that the file already has, as the page cache would do. The file begins as
  * zeros, and its highest written page is kept in memory. So only a write to an earlier page has to read.
  */
-/// <reference lib="es2024.arraybuffer" />
 import { assert } from '../../base/assert.ts';
 import type { WritableFile } from '../../base/platform.ts';
 import { allWhenSettled } from '../../base/when-settled.ts';

@@ -7,7 +7,7 @@ import { assert, noErrors, pause, run, throughLeaderDeath } from '../programs/se
 function open(ports, namespace) {
   return ports.map((port) => {
     const adapter = noErrors(new KeyvRedis(`redis://127.0.0.1:${port}`, { throwOnErrors: true }), `adapter ${port}`);
-    return noErrors(new Keyv({ store: adapter, namespace, useKeyPrefix: false, throwOnErrors: true }), `node ${port}`);
+    return noErrors(new Keyv({ store: adapter, namespace, throwOnErrors: true }), `node ${port}`);
   });
 }
 
@@ -29,7 +29,7 @@ await run({
     await first.setMany(keys.map((key, value) => ({ key, value, ttl: 60_000 })));
     assert.deepEqual(await last.getMany(keys), keys.map((_, value) => value));
     assert.deepEqual(await last.hasMany(['key 1', 'none']), [true, false]);
-    assert.equal(await first.delete(keys.slice(0, 50)), true);
+    assert.deepEqual(await first.deleteMany(keys.slice(0, 50)), Array(50).fill(true));
     const found = [];
     for await (const [key] of last.iterator()) found.push(key);
     assert.deepEqual(found.sort(), ['a', ...keys.slice(50)].sort());
