@@ -1,6 +1,6 @@
 /** Builds released commits from the git history, each in a temporary folder. */
 import { execFile, spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, symlinkSync } from 'node:fs';
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { newestOf, VERSIONS } from '../../../src/cluster/versions.ts';
@@ -73,7 +73,12 @@ export async function buildRelease(commit: string): Promise<string> {
     // Its `prepare` script builds it.
     await run('npm', ['ci', '--no-audit', '--no-fund'], { cwd });
   }
-  return join(cwd, 'dist/bin/kahuna-server.js');
+  const server = join(cwd, 'dist/bin/kahuna-server.js');
+  if (commit !== RELEASE_0_3.commit) return server;
+  // This release refuses any Node.js after 24, unless it is told to run.
+  const entry = join(cwd, 'dist/bin/allowed-server.js');
+  writeFileSync(entry, `process.env.KAHUNA_ALLOW_UNSUPPORTED = 'yes';\nawait import('./kahuna-server.js');\n`);
+  return entry;
 }
 
 /** True if this checkout has installed what the release needs to be built and to run, in the same versions. */
