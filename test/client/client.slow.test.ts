@@ -475,7 +475,7 @@ describe('client', () => {
     try {
       await kahuna.transaction((transaction) => transaction.set('quiet', '1'));
     } finally {
-      await kahuna.close();
+      kahuna.close();
     }
     assert.doesNotMatch(await redis.info('errorstats'), /errorstat_/);
   });
