@@ -472,6 +472,21 @@ describe('router', () => {
     );
   });
 
+  it('repeats a write from after a suspension, even if nothing else happened since then', () => {
+    const world = new World();
+    world.router.leaderServes(GROUP, 2, 1);
+    world.submit('INCR', 'before');
+    world.suspendedMs += 60_000;
+    world.submit('INCR', 'after');
+    world.router.leaderServes(GROUP, 3, 2);
+    world.pass(100);
+    assert.deepEqual(world.replies, ['before: UNCERTAIN']);
+    assert.deepEqual(
+      world.sent.filter(({ to }) => to === 3).map(({ job }) => job.counter),
+      [world.sent[1].job.counter],
+    );
+  });
+
   it('gives up no request while a long message moves, and repeats none whose answer may have left the log', () => {
     const world = new World();
     world.router.leaderServes(GROUP, 2, 1);

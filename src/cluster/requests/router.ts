@@ -123,6 +123,7 @@ export class Router implements JobOwner {
 
   /** Submits a client's work, by default to the partition of its keys. */
   submit(work: Work, route = this.#routes.routeOf(work)): void {
+    this.#noticeSuspend();
     const job = this.#sessions.admit(work, route);
     if (job === null) return;
     job.route.submittedCount++;
@@ -149,6 +150,7 @@ export class Router implements JobOwner {
 
   /** Submits a node's own request (Work.isPart). */
   submitToGroup(group: GroupId, work: Work): void {
+    this.#noticeSuspend();
     this.#start(this.#sessions.beginPart(work, this.#routes.route(group)));
   }
 
@@ -223,8 +225,13 @@ export class Router implements JobOwner {
     return !this.#abandoned.has(job.work) && !this.isDelayingRetries;
   }
 
-  #isFromBeforeSuspend(job: EntryJob): boolean {
+  /** It runs before a request gets its count, so that no request from after a suspension counts as an earlier one. */
+  #noticeSuspend(): void {
     if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#sessions.lastCounter;
+  }
+
+  #isFromBeforeSuspend(job: EntryJob): boolean {
+    this.#noticeSuspend();
     return job.counter <= this.#countBeforeSuspend;
   }
 
@@ -344,7 +351,7 @@ export class Router implements JobOwner {
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
   runDue(): number {
-    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#sessions.lastCounter;
+    this.#noticeSuspend();
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     for (const route of this.#routes.byGroup.values()) {
