@@ -16,7 +16,6 @@ import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
-import { SuspendWatch } from '../../base/suspend-watch.ts';
 import type { Job, JobOwner, Unblocking } from '../../partition/evaluate/job.ts';
 import { hasPublications } from '../../partition/records/publications.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -71,12 +70,8 @@ export class Router implements JobOwner {
   #retriesFromMs = Number.NEGATIVE_INFINITY;
   /** Work that was cancelled before that time, and is never sent after that. */
   readonly #abandoned = new WeakSet<Work>();
-  readonly #suspend: SuspendWatch;
-  /** Greatest count of a request from before the last suspension of the machine. */
-  #countBeforeSuspend = 0;
 
   constructor(routes: RouteTable, host: RouterHost) {
-    this.#suspend = new SuspendWatch(host.clock);
     this.#host = host;
     this.#routes = routes;
     this.#sessions = new SessionJobs(routes, host, this);
@@ -123,7 +118,6 @@ export class Router implements JobOwner {
 
   /** Submits a client's work, by default to the partition of its keys. */
   submit(work: Work, route = this.#routes.routeOf(work)): void {
-    this.#noticeSuspend();
     const job = this.#sessions.admit(work, route);
     if (job === null) return;
     job.route.submittedCount++;
@@ -150,7 +144,6 @@ export class Router implements JobOwner {
 
   /** Submits a node's own request (Work.isPart). */
   submitToGroup(group: GroupId, work: Work): void {
-    this.#noticeSuspend();
     this.#start(this.#sessions.beginPart(work, this.#routes.route(group)));
   }
 
@@ -195,7 +188,7 @@ export class Router implements JobOwner {
     const { route } = job;
     if (route.leader === 0) return false;
     if (job.isRetry) {
-      if (job.mayBeLogged && this.#isFromBeforeSuspend(job)) job.deadlineMs = 0;
+      if (job.mayBeLogged && this.#sessions.isFromBeforeSuspend(job)) job.deadlineMs = 0;
       const now = this.#host.clock.monotonicMs();
       // The log keeps answers only until the deadline. A request that may have been applied is refused by the next
       // `runDue`.
@@ -223,16 +216,6 @@ export class Router implements JobOwner {
   /** See Cluster.delayRetries. The next `runDue` refuses a job whose client has left. */
   #mayLeaveHold(job: EntryJob): boolean {
     return !this.#abandoned.has(job.work) && !this.isDelayingRetries;
-  }
-
-  /** It runs before a request gets its count, so that no request from after a suspension counts as an earlier one. */
-  #noticeSuspend(): void {
-    if (this.#suspend.wasSuspended()) this.#countBeforeSuspend = this.#sessions.lastCounter;
-  }
-
-  #isFromBeforeSuspend(job: EntryJob): boolean {
-    this.#noticeSuspend();
-    return job.counter <= this.#countBeforeSuspend;
   }
 
   /** A next leader may be known already, and would not be announced again. */
@@ -351,7 +334,6 @@ export class Router implements JobOwner {
 
   /** Sends waiting requests, and refuses those past their deadline. Returns when it must run next (monotonic ms). */
   runDue(): number {
-    this.#noticeSuspend();
     const now = this.#host.clock.monotonicMs();
     this.#wakeAtMs = Number.POSITIVE_INFINITY;
     for (const route of this.#routes.byGroup.values()) {

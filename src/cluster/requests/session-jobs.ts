@@ -6,6 +6,7 @@
  */
 import type { LogIndex, NodeId } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
+import { SuspendWatch } from '../../base/suspend-watch.ts';
 import { callsOf, type Job, type JobOwner } from '../../partition/evaluate/job.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import { isWrongPartition } from '../../resp/wrong-partition.ts';
@@ -39,10 +40,14 @@ export class SessionJobs {
   #lastPipeline = 0;
   #counter = 0;
   #sessionOrder = 0;
+  readonly #suspend: SuspendWatch;
+  /** The counter of the last request before the machine was last suspended. */
+  #counterBeforeSuspend = 0;
 
   constructor(routes: RouteTable, host: SessionJobsHost, owner: JobOwner) {
     this.#routes = routes;
     this.#host = host;
+    this.#suspend = new SuspendWatch(host.clock);
     this.#owner = owner;
   }
 
@@ -95,7 +100,18 @@ export class SessionJobs {
     return this.#newJob(route, work);
   }
 
+  isFromBeforeSuspend(job: EntryJob): boolean {
+    this.#noticeSuspend();
+    return job.counter <= this.#counterBeforeSuspend;
+  }
+
+  #noticeSuspend(): void {
+    if (this.#suspend.wasSuspended()) this.#counterBeforeSuspend = this.lastCounter;
+  }
+
   #newJob(route: Route, work: Work): EntryJob {
+    // Otherwise a suspension that is noticed later would be taken to have followed this request.
+    this.#noticeSuspend();
     const { mark } = work;
     if (mark.sessionOrder === 0) {
       this.#sessionOrder = (this.#sessionOrder + 1) >>> 0 || 1;
