@@ -211,6 +211,11 @@ export class Lua extends LuaInstance {
     return this.#word(table + TABLE_ARRAY_SIZE);
   }
 
+  /** The entries for which the table has memory, in its array part and its hash part. */
+  capacity(table: number): number {
+    return this.arraySize(table) + (1 << (this.u8[table + TABLE_LOG2_NODES] as number));
+  }
+
   /** False if the table has no entry outside of its array part. True does not prove that it has one. */
   hasFields(table: number): boolean {
     return this.u8[table + TABLE_LOG2_NODES] !== 0 || this.typeAt(this.#word(table + TABLE_NODES)) !== TYPE.nil;
@@ -252,7 +257,7 @@ export class Lua extends LuaInstance {
       if (this.#word(array + position * VALUE_BYTES + VALUE_TYPE) !== TYPE.nil) return position;
     }
     const nodes = this.#word(table + TABLE_NODES);
-    const end = arraySize + (1 << (this.u8[table + TABLE_LOG2_NODES] as number));
+    const end = this.capacity(table);
     for (; position < end; position++) {
       if (this.#word(nodes + (position - arraySize) * NODE_BYTES + VALUE_TYPE) !== TYPE.nil) return position;
     }

@@ -1,7 +1,9 @@
 /**
- * Guards for the functions of the table library that pass many positions in one native call, which cannot be
- * interrupted. They are charged for those positions. With a negative position or a sparse table, a call can pass
- * billions although the table is small, so it is refused if it would pass more than the heap can hold.
+ * Guards for the functions of the table library that visit many items in one native call, which cannot be interrupted.
+ * They are charged for those items.
+ *
+ * With a negative position or a sparse table, a call can visit billions of missing items, and writing one of them can
+ * rehash the whole table. So a call is refused if it could take more steps than the heap can hold items.
  */
 import type { Budget } from './budget.ts';
 import { type Lua, TYPE, VALUE_BYTES } from './lua.ts';
@@ -12,27 +14,45 @@ import type { LuaState } from './wasm.ts';
 const ITEMS_PER_UNIT = 4;
 
 export function tableGuards(lua: Lua, budget: Budget): Readonly<Record<string, GuardMaker>> {
-  const positionsMax = Math.floor(budget.memoryBytesMax / VALUE_BYTES);
-  const passing =
-    (positionsOf: (L: LuaState) => number): GuardMaker =>
+  const { api } = lua;
+  const stepsMax = Math.floor(budget.memoryBytesMax / VALUE_BYTES);
+  const tableOf = (L: LuaState): number => lua.pointerAt(lua.slot(L, 1));
+  const charged =
+    (stepsOf: (L: LuaState) => number): GuardMaker =>
     (native) =>
     (L) => {
-      const positions = lua.type(L, 1) === TYPE.table ? positionsOf(L) : 0;
-      if (positions > positionsMax) return lua.raiseAt(L, `the call would pass more than ${positionsMax} positions`);
-      if (positions > 0) budget.charge(L, positions / ITEMS_PER_UNIT);
+      if (lua.type(L, 1) === TYPE.table) budget.charge(L, stepsOf(L) / ITEMS_PER_UNIT);
       return native(L);
     };
-  const length = (L: LuaState): number => lua.api.lua_objlen(L, 1);
+  /** The steps for the items from `first` to the table's length. Raises an error if they are too many. */
+  const stepsFrom = (L: LuaState, first: number): number => {
+    const last = api.lua_objlen(L, 1);
+    const arraySize = lua.arraySize(tableOf(L));
+    let steps = Math.max(0, last - first + 1);
+    for (let at = Math.trunc(first); at <= last && steps <= stepsMax; at++) {
+      if (at >= 1 && at <= arraySize) at = arraySize;
+      else {
+        api.lua_rawgeti(L, 1, at);
+        if (lua.typeAt(lua.topSlot(L)) === TYPE.nil) steps += lua.capacity(tableOf(L));
+        api.lua_settop(L, -2);
+      }
+    }
+    return steps <= stepsMax ? steps : lua.raiseAt(L, 'too many missing items in the range of the table');
+  };
+  const overLength = charged((L) => stepsFrom(L, 1));
+  const overEntries = charged((L) => lua.capacity(tableOf(L)));
   return {
     // Adding or removing at the end moves no items.
-    insert: passing((L) => (lua.top(L) === 3 ? length(L) + 1 - lua.numberOrZero(L, 2) : 0)),
-    remove: passing((L) => {
+    insert: charged((L) => (lua.top(L) === 3 ? stepsFrom(L, lua.numberOrZero(L, 2)) : 0)),
+    remove: charged((L) => {
       const position = lua.numberOrZero(L, 2);
-      return position >= 1 ? length(L) - position : 0;
+      return position >= 1 ? stepsFrom(L, position) : 0;
     }),
-    sort: passing(length),
-    foreachi: passing(length),
-    // It stops at the first gap.
-    concat: passing((L) => lua.arraySize(lua.pointerAt(lua.slot(L, 1)))),
+    sort: overLength,
+    foreachi: overLength,
+    foreach: overEntries,
+    maxn: overEntries,
+    // It stops at the first missing item.
+    concat: charged((L) => lua.arraySize(tableOf(L))),
   };
 }
