@@ -32,8 +32,8 @@ export async function listOfAddresses(addresses: readonly Address[], options: Re
   const given: readonly Address[] = Array.isArray(addresses) ? addresses : [];
   const { Redis } = await import('ioredis');
   const models = given.map((address) => {
-    // The type of `Kahuna.connect` promises the default mapping of replies. The server has no maintenance notifications,
-    // and would count the request for them as an error.
+    // The type of `Kahuna.connect` promises the default mapping of replies. The server has no maintenance
+    // notifications, and would count the request for them as an error.
     const lazy = { maintNotifications: 'disabled', ...options, lazyConnect: true, replyMapping: 'legacy' } as const;
     if (typeof address === 'string') return new Redis(mustBeAddress(address), lazy);
     return new Redis({ ...lazy, host: mustBeText('host', address.host), port: address.port });

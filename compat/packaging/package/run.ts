@@ -19,7 +19,7 @@ const OPTIONS = {
 } as const;
 
 /** Both differ from the version that Kahuna pins, so npm nests another copy in the package. */
-const IOREDIS = { usual: '6.0.0', older: '5.11.1' };
+const IOREDIS = { v6: '6.0.0', v5: '5.11.1' };
 /** The last release that can resolve modules without `exports`. */
 const TYPESCRIPT = 'typescript@6.0.3';
 const COMPILER_OPTIONS = {
@@ -52,13 +52,7 @@ async function installTarball(): Promise<void> {
   await run(repository, 'npm', 'pack', '--pack-destination', root);
   tarball = join(root, readdirSync(root).find((name) => name.endsWith('.tgz')) ?? 'missing.tgz');
   writeFiles(project, { 'package.json': { private: true } });
-  await npmInstall(
-    project,
-    tarball,
-    TYPESCRIPT,
-    `ioredis@${IOREDIS.usual}`,
-    `older-ioredis@npm:ioredis@${IOREDIS.older}`,
-  );
+  await npmInstall(project, tarball, TYPESCRIPT, `ioredis@${IOREDIS.v6}`, `older-ioredis@npm:ioredis@${IOREDIS.v5}`);
   assert.ok(readdirSync(join(project, 'node_modules/kahuna/node_modules')).includes('ioredis'));
   mkdirSync(join(project, 'older/node_modules'), { recursive: true });
   symlinkSync(join(project, 'node_modules/older-ioredis'), join(project, 'older/node_modules/ioredis'));
