@@ -3,7 +3,6 @@
  * changes nothing. The step is then submitted, and gets the same answer as without the attempt.
  */
 import { strict as assert } from 'node:assert';
-import { atOnce } from '../../src/base/in-steps.ts';
 import { encode } from '../../src/base/schema.ts';
 import { readSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { SLICE_MS } from '../../src/base/pause.ts';

@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 const root = new URL('../../', import.meta.url);
-const SKIPPED = new Set(['node_modules', 'dist', 'data', 'coverage', 'out']);
+const SKIPPED = new Set(['node_modules', 'dist', 'coverage', 'out']);
 
 export interface SourceFile {
   /** From the project's root, with slashes. */

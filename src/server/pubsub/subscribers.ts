@@ -82,8 +82,8 @@ export class SubscriberRegistry implements Subscribers {
   leave(client: Receiver): void {
     const { subscriptions } = client;
     if (subscriptions === null) return;
-    for (const of of ['channels', 'patterns', 'shardChannels'] as const) {
-      for (const name of subscriptions[of]) this.delete(client, of, name);
+    for (const kind of ['channels', 'patterns', 'shardChannels'] as const) {
+      for (const name of subscriptions[kind]) this.delete(client, kind, name);
     }
   }
 
