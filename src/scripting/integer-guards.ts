@@ -31,6 +31,7 @@ export function guardIntegers(lua: Lua, sandbox: Sandbox): void {
     find: converting(toPosition, 3),
     gsub: converting(toInteger32, 4),
     match: converting(toPosition, 3),
+    rep: converting(toInteger32, 2),
     sub: converting(toPosition, 2, 3),
   });
   sandbox.guard('table', {

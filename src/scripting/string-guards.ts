@@ -5,13 +5,12 @@
  * patterns could take any amount of time. Cheap cases use the native function; possibly expensive ones are done here,
  * step by step.
  *
- * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Integers in `format` are corrected.
+ * Width: `long` has 32 bits in the engine's C code, but 64 in Redis. Integers in `format` are corrected here.
+ * All other integer arguments have passed integer-guards.ts.
  */
-import { INT32_MAX } from '../base/bytes.ts';
 import type { Budget } from './budget.ts';
 import { NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
 import { type Lua, TYPE, upvalue } from './lua.ts';
-import { toInteger64 } from './numbers.ts';
 import { CAPTURE_MARKS, estimateSteps, isPlain, Matcher, PatternError } from './pattern.ts';
 import type { GuardMaker } from './sandbox.ts';
 import { widenIntegers } from './string-format.ts';
@@ -63,7 +62,7 @@ class GuardedStrings {
     const bytes = count > 0 ? length * count : 0;
     if (bytes > this.#resultBytesMax) return this.#budget.abortForMemory(L);
     // An empty string may be repeated any number of times; the native code would loop that often.
-    if (count > INT32_MAX || (length === 0 && count > 0)) {
+    if (length === 0) {
       lua.pushLatin1(L, '');
       return 1;
     }
@@ -101,7 +100,7 @@ class GuardedStrings {
 
   /** As in str_find_aux: the 0-based offset at which the search begins. */
   #initialOffset(L: LuaState, subjectLength: number): number {
-    const given = Number(toInteger64(this.#lua.optionalNumber(L, 3, 1)));
+    const given = Math.trunc(this.#lua.optionalNumber(L, 3, 1));
     const offset = (given < 0 ? given + subjectLength + 1 : given) - 1;
     return Math.min(Math.max(offset, 0), subjectLength);
   }
@@ -214,7 +213,7 @@ class GuardedStrings {
 
   #replaceAll(L: LuaState, subject: number, pattern: number): number {
     const lua = this.#lua;
-    const countMax = Number(toInteger64(lua.optionalNumber(L, 4, lua.stringLength(subject) + 1)));
+    const countMax = Math.trunc(lua.optionalNumber(L, 4, lua.stringLength(subject) + 1));
     const matcher = this.#matcher(L, subject, pattern);
     let items = lua.stringStart(pattern);
     const isAnchored = lua.u8[items] === 0x5e;

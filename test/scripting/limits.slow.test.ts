@@ -60,7 +60,7 @@ const GREEDY: Readonly<Record<string, string>> = {
   'a table that grows in pcall': 'local t = {} while true do pcall(function() for i=#t+1,1e9 do t[i] = i end end) end',
   'string.rep': "return string.rep('x', 1e9)",
   'string.rep in pcall': "pcall(string.rep, 'x', 1e9) return 'survived'",
-  'string.rep beyond 32 bits': "return string.rep('xy', 2^40)",
+  'string.rep beyond 32 bits': "return string.rep('xyz', 2^31 - 1)",
   'table.concat': "local t = {} for i=1,20 do t[i] = ('x'):rep(1000000) end return table.concat(t)",
   'gsub that multiplies': "return string.gsub(('x'):rep(10000), 'x', ('y'):rep(10000))",
   'coroutines that stay': 'local t = {} while true do t[#t+1] = coroutine.create(function() end) end',
