@@ -101,6 +101,24 @@ describe('snapshot stage', () => {
     });
   }
 
+  it('does not mix two snapshots if the process ends while it clears one, and the power during the next', async () => {
+    for (let steps = 0, isDone = false; !isDone; steps++) {
+      for (let seed = 0; seed < 50; seed++) {
+        const scheduler = new StepScheduler();
+        const disk = new MemoryDisk({ random: new SeededRandom(seed), schedule: scheduler.schedule });
+        const stage = new SnapshotStage(disk, '/data', 4);
+        await scheduler.until(write(stage));
+        isDone = await runUntil(scheduler, stage.begin(), steps);
+        scheduler.clear();
+        disk.kill();
+        await scheduler.until(stage.begin());
+        await scheduler.until(stage.addChunk(0, part(9)));
+        disk.crash();
+        assert.equal(await scheduler.until(isWhole(stage)), false);
+      }
+    }
+  });
+
   it('does not mix the groups of a node', async () => {
     const scheduler = new StepScheduler();
     const disk = new MemoryDisk({ random: new SeededRandom(1), schedule: scheduler.schedule });
