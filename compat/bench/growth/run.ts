@@ -48,6 +48,10 @@ async function workingDay(): Promise<void> {
   console.log(`last tenth: ${share.toFixed(2)} of the first one's rate, ${verdict(share >= LAST_TENTH_SHARE_MIN)}`);
   const anyKey = (): string => `key:${randomInt(10 * tenth)}`;
   const readRate = await steps.run('cold reads', () => steps.send(tenth, () => ['GET', anyKey()], 4));
+  // Cold reads cannot be faster than these, which take the same path apart from LevelDB.
+  const cachedRate = await steps.run('cached reads', () =>
+    steps.send(tenth, () => ['GET', `key:${randomInt(100)}`], 4),
+  );
   await steps.run('a backup', backUp);
   await steps.run('a node misses a fifth', async () => {
     await nodeAt(2).terminate();
@@ -55,7 +59,9 @@ async function workingDay(): Promise<void> {
   });
   await steps.run('it catches up', () => restart(nodeAt(2)));
   await nodeAt(1).terminate();
-  compareWithBare('cold reads', readRate, tenth / (await secondsToRead(nodeAt(1).dataFolder, tenth, anyKey)));
+  const bareReadRate = tenth / (await secondsToRead(nodeAt(1).dataFolder, tenth, anyKey));
+  console.log(`cached reads: ${(cachedRate / bareReadRate).toFixed(2)} of bare LevelDB's rate for cold ones`);
+  compareWithBare('cold reads', readRate, bareReadRate);
   const copyRate = keys / (await secondsToCopy(nodeAt(1).dataFolder));
   const sharedRate = keys / (await secondsToCopy(nodeAt(1).dataFolder, { isShared: true }));
   console.log(
