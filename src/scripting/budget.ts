@@ -202,6 +202,13 @@ export class Budget {
     this.checkLimits(L);
   }
 
+  /** As `charge`, for a call whose time is not bounded by the size of its arguments. It cannot pause meanwhile. */
+  chargeUnbounded(L: LuaState, units: number): void {
+    this.charge(L, units);
+    const hasChecked = this.#work === 0;
+    if (hasChecked && this.#isPauseDue?.() === true) this.#postponePause(L, 'a pattern match or table.sort');
+  }
+
   get memoryBytesMax(): number {
     return this.#limits.memoryBytesMax;
   }
@@ -227,16 +234,17 @@ export class Budget {
   }
 
   #pause(L: LuaState): void {
-    if (L === this.#threads.current && this.#lua.mayYield(L)) {
-      this.#lua.api.lua_yield(L, 0);
-      return;
-    }
+    if (L === this.#threads.current && this.#lua.mayYield(L)) this.#lua.api.lua_yield(L, 0);
+    else this.#postponePause(L, 'a coroutine, a metamethod, or a callback of table.sort or string.gsub');
+  }
+
+  /** Ends the run if the pause has been due for too long. */
+  #postponePause(L: LuaState, place: string): void {
     const nowMs = this.#clock.monotonicMs();
     if (this.#dueSinceMs === -1) this.#dueSinceMs = nowMs;
     const { unpausedMsMax } = this.#limits;
     if (nowMs - this.#dueSinceMs <= unpausedMsMax) return;
-    const where = 'a coroutine, a metamethod, or a callback of table.sort or string.gsub, where it cannot pause,';
-    this.#spoil(L, failure(`ran for more than ${unpausedMsMax} milliseconds within ${where}`));
+    this.#spoil(L, failure(`ran for more than ${unpausedMsMax} milliseconds within ${place}, where it cannot pause,`));
   }
 
   /** Ends the run if it was killed, or has exceeded its instructions or its time. */

@@ -41,6 +41,8 @@ export const REPLY_ELEMENTS_MAX = 4_000_000;
 export const NATIVE_PATTERN_STEPS_MAX = 20_000_000;
 /** If a plain search may need more comparisons than this, by estimate, it is done by a linear algorithm. */
 export const NATIVE_SEARCH_STEPS_MAX = 1_000_000_000;
+/** If table.sort may need more steps than this, by estimate, it gets a comparison function that counts them. */
+export const NATIVE_SORT_STEPS_MAX = 20_000_000;
 /** Nesting of pattern items in our own matcher. */
 export const PATTERN_DEPTH_MAX = 200;
 

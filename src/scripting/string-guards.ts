@@ -18,6 +18,8 @@ import type { CFunction, LuaState } from './wasm.ts';
 
 /** Bytes copied for one unit of work. */
 const BYTES_PER_UNIT = 16;
+/** A match within this many steps for each byte of its subject is only long, and does not count as backtracking. */
+const LINEAR_STEPS_PER_BYTE = 8;
 /** A single result may use the memory limit divided by this, because building it takes the same amount again. */
 const RESULT_SHARE = 3;
 
@@ -83,9 +85,8 @@ class GuardedStrings {
 
   find(L: LuaState, native: CFunction, isFind: boolean): number {
     const lua = this.#lua;
-    if (lua.type(L, 1) !== TYPE.string || lua.type(L, 2) !== TYPE.string) return native(L);
-    const subject = lua.pointerAt(lua.slot(L, 1));
-    const pattern = lua.pointerAt(lua.slot(L, 2));
+    const subject = lua.checkString(L, 1);
+    const pattern = lua.checkString(L, 2);
     const subjectLength = lua.stringLength(subject);
     const patternLength = lua.stringLength(pattern);
     this.#budget.charge(L, subjectLength / BYTES_PER_UNIT);
@@ -198,10 +199,9 @@ class GuardedStrings {
   gsub(L: LuaState, native: CFunction): number {
     const lua = this.#lua;
     const replacement = lua.type(L, 3);
-    if (lua.type(L, 1) !== TYPE.string || lua.type(L, 2) !== TYPE.string) return native(L);
     if (replacement < TYPE.number || replacement > TYPE.function) return native(L);
-    const subject = lua.pointerAt(lua.slot(L, 1));
-    const pattern = lua.pointerAt(lua.slot(L, 2));
+    const subject = lua.checkString(L, 1);
+    const pattern = lua.checkString(L, 2);
     const subjectLength = lua.stringLength(subject);
     this.#budget.charge(L, subjectLength / BYTES_PER_UNIT);
     const textBytes = replacement === TYPE.string ? lua.stringLength(lua.pointerAt(lua.slot(L, 3))) : 0;
@@ -314,7 +314,12 @@ class GuardedStrings {
   }
 
   #matcher(L: LuaState, subject: number, pattern: number): Matcher {
-    return new Matcher(this.#lua, subject, pattern, (steps) => this.#budget.charge(L, steps));
+    let linearSteps = LINEAR_STEPS_PER_BYTE * this.#lua.stringLength(subject);
+    return new Matcher(this.#lua, subject, pattern, (steps) => {
+      linearSteps -= steps;
+      if (linearSteps >= 0) this.#budget.charge(L, steps);
+      else this.#budget.chargeUnbounded(L, steps);
+    });
   }
 
   /** Turns the matcher's errors into Lua errors. Lua's own errors are thrown as numbers, and pass through. */

@@ -76,6 +76,7 @@ export interface LuaExports {
   lua_replace(L: LuaState, index: number): void;
   lua_checkstack(L: LuaState, slots: number): number;
   lua_type(L: LuaState, index: number): number;
+  lua_lessthan(L: LuaState, first: number, second: number): number;
   lua_objlen(L: LuaState, index: number): number;
   lua_tonumber(L: LuaState, index: number): number;
   lua_toboolean(L: LuaState, index: number): number;

@@ -94,6 +94,27 @@ describe('a script that pauses', () => {
     assert.equal(encode(client.eval('return 1')), ':1\r\n');
   });
 
+  for (const [name, script] of Object.entries({
+    'a pattern that backtracks': "string.find(('a'):rep(3000), 'a*a*a*a*b')",
+    'a sort of long strings': "local t, s = {}, ('x'):rep(1e6) for i = 1, 500 do t[i] = s end table.sort(t)",
+  })) {
+    it(`cannot pause within ${name}, and so ends early`, async () => {
+      const clock = new SteppingClock();
+      clock.stepMs = 1;
+      const client = new ScriptClient(await createTestHost({ timeLimitMs: 5_000, unpausedMsMax: 50 }, clock));
+      client.pauseOften();
+      assert.match(encode(client.eval(script)), /^-ERR script ran for more than 50 milliseconds within a pattern/);
+    });
+  }
+
+  it('may take longer for one pass over a long string', async () => {
+    const clock = new SteppingClock();
+    clock.stepMs = 1;
+    const client = new ScriptClient(await createTestHost({ timeLimitMs: 5_000, unpausedMsMax: 10 }, clock));
+    client.pauseOften();
+    assert.equal(encode(client.eval("return #string.gsub(('word  '):rep(2e5), '%s+', ' ')")), ':1000000\r\n');
+  });
+
   it('is slow after lua-time-limit', async () => {
     const clock = new SteppingClock();
     clock.stepMs = 0;
