@@ -101,7 +101,7 @@ describe('snapshot stage', () => {
     });
   }
 
-  it('does not mix two snapshots if the process ends while it clears one, and the power during the next', async () => {
+  it('does not mix two snapshots after a crash while it clears one and a power cut while it writes the next', async () => {
     for (let steps = 0, isDone = false; !isDone; steps++) {
       for (let seed = 0; seed < 50; seed++) {
         const scheduler = new StepScheduler();
@@ -112,6 +112,7 @@ describe('snapshot stage', () => {
         scheduler.clear();
         disk.kill();
         await scheduler.until(stage.begin());
+        // The double makes only this name durable, as a real disk may before the sync of the directory.
         await scheduler.until(stage.addChunk(0, part(9)));
         disk.crash();
         assert.equal(await scheduler.until(isWhole(stage)), false);

@@ -58,7 +58,7 @@ export class SnapshotStage {
   async #remove(names: readonly string[]): Promise<void> {
     if (names.length === 0) return;
     if (names.includes(WHOLE)) await this.#disk.remove(`${this.#directory}/${WHOLE}`);
-    // A power cut must not bring the completion marker back, even if an earlier process has deleted it.
+    // The marker's deletion must be durable before any chunk is deleted, even if an earlier process has deleted it.
     await this.#disk.syncDirectory(this.#directory);
     for (const name of names) if (name !== WHOLE) await this.#disk.remove(`${this.#directory}/${name}`);
   }
