@@ -48,7 +48,7 @@ async function workingDay(): Promise<void> {
   console.log(`last tenth: ${share.toFixed(2)} of the first one's rate, ${verdict(share >= LAST_TENTH_SHARE_MIN)}`);
   const anyKey = (): string => `key:${randomInt(10 * tenth)}`;
   const readRate = await steps.run('cold reads', () => steps.send(tenth, () => ['GET', anyKey()], 4));
-  // Cold reads cannot be faster than these, which take the same path apart from LevelDB.
+  // These need neither a prefetch nor LevelDB, so their rate is an upper bound for cold reads.
   const cachedRate = await steps.run('cached reads', () =>
     steps.send(tenth, () => ['GET', `key:${randomInt(100)}`], 4),
   );
@@ -60,7 +60,7 @@ async function workingDay(): Promise<void> {
   await steps.run('it catches up', () => restart(nodeAt(2)));
   await nodeAt(1).terminate();
   const bareReadRate = tenth / (await secondsToRead(nodeAt(1).dataFolder, tenth, anyKey));
-  console.log(`cached reads: ${(cachedRate / bareReadRate).toFixed(2)} of bare LevelDB's rate for cold ones`);
+  console.log(`cached reads: ${(cachedRate / bareReadRate).toFixed(2)} of bare LevelDB's rate for cold reads`);
   compareWithBare('cold reads', readRate, bareReadRate);
   const copyRate = keys / (await secondsToCopy(nodeAt(1).dataFolder));
   const sharedRate = keys / (await secondsToCopy(nodeAt(1).dataFolder, { isShared: true }));
