@@ -193,20 +193,24 @@ export class Budget {
     return this.#spoil(L, this.#memoryError());
   }
 
-  /** Counts work outside of Lua instructions; a unit costs about as much as an instruction. */
-  charge(L: LuaState, units: number): void {
+  /**
+   * Counts work outside of Lua instructions; a unit costs about as much as an instruction. Returns true if it has found
+   * that a pause is due. The hook then makes that pause as soon as the call has returned.
+   */
+  charge(L: LuaState, units: number): boolean {
     this.#work += units;
-    if (this.#work < WORK_PER_CHECK) return;
+    if (this.#work < WORK_PER_CHECK) return false;
     this.#instructions += this.#work;
     this.#work = 0;
     this.checkLimits(L);
+    const isPauseDue = this.#isPauseDue?.() === true;
+    if (isPauseDue) this.#arm(L, INTERVAL_MIN);
+    return isPauseDue;
   }
 
-  /** As `charge`, for a call whose time is not bounded by the size of its arguments. It cannot pause meanwhile. */
+  /** As `charge`, for a call that may take far more than linear time, and cannot pause meanwhile. */
   chargeUnbounded(L: LuaState, units: number): void {
-    this.charge(L, units);
-    const hasChecked = this.#work === 0;
-    if (hasChecked && this.#isPauseDue?.() === true) this.#postponePause(L, 'a pattern match or table.sort');
+    if (this.charge(L, units)) this.#postponePause(L, 'a pattern match or table.sort');
   }
 
   get memoryBytesMax(): number {

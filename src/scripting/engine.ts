@@ -369,7 +369,7 @@ export class LuaEngine {
       coroutineGuards(lua, () => this.#threads),
     );
     sandbox.guard('table', tableGuards(lua, this.#budget));
-    // The last guard of a function runs first. The others rely on narrow integers.
+    // These are added last so that they run first, because the other guards expect 32-bit integers.
     guardIntegers(lua, sandbox);
     sandbox.define('redis', this.#api.entries(options.redisVersion, kind));
     if (kind === 'scripts') sandbox.define('os', osLibrary(lua, this.#budget));

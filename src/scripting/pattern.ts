@@ -13,8 +13,10 @@ const CAPTURES_MAX = 32;
 const UNFINISHED = -1;
 const POSITION = -2;
 const STEPS_PER_CHARGE = 4_096;
+/** Passing over this many bytes of a set or a replacement counts as one step. */
+const BYTES_PER_STEP = 16;
 
-const CARET = 0x5e;
+export const CARET = 0x5e;
 const DOLLAR = 0x24;
 const OPEN = 0x28;
 const CLOSE = 0x29;
@@ -75,11 +77,15 @@ export class Matcher {
     return address < this.#patternEnd ? this.#byte(address) : 0;
   }
 
-  #step(): void {
-    this.#steps++;
-    if (this.#steps < STEPS_PER_CHARGE) return;
-    this.#steps = 0;
-    this.#charge(STEPS_PER_CHARGE);
+  /** Counts a pass over a set or a replacement, which is repeated for each position in the subject. */
+  countBytes(bytes: number): void {
+    this.#step(Math.floor(bytes / BYTES_PER_STEP));
+  }
+
+  #step(count = 1): void {
+    const steps = this.#steps + count;
+    this.#steps = steps < STEPS_PER_CHARGE ? steps : 0;
+    if (steps >= STEPS_PER_CHARGE) this.#charge(steps);
   }
 
   #match(subject: number, pattern: number): number {
@@ -256,6 +262,7 @@ export class Matcher {
 
   /** `last` is the address of the closing bracket. */
   #matchSet(code: number, from: number, last: number): boolean {
+    this.countBytes(last - from);
     let pattern = from;
     let isMember = true;
     if (this.#byte(pattern + 1) === CARET) {

@@ -11,7 +11,7 @@
 import type { Budget } from './budget.ts';
 import { NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
 import { type Lua, TYPE, upvalue } from './lua.ts';
-import { CAPTURE_MARKS, estimateSteps, isPlain, Matcher, PatternError } from './pattern.ts';
+import { CAPTURE_MARKS, CARET, estimateSteps, isPlain, Matcher, PatternError } from './pattern.ts';
 import type { GuardMaker } from './sandbox.ts';
 import { widenIntegers } from './string-format.ts';
 import type { CFunction, LuaState } from './wasm.ts';
@@ -110,7 +110,7 @@ class GuardedStrings {
     const lua = this.#lua;
     const matcher = this.#matcher(L, subject, pattern);
     let items = lua.stringStart(pattern);
-    const isAnchored = lua.u8[items] === 0x5e;
+    const isAnchored = lua.u8[items] === CARET;
     if (isAnchored) items++;
     for (
       let at = matcher.subjectStart + this.#initialOffset(L, lua.stringLength(subject));
@@ -168,7 +168,8 @@ class GuardedStrings {
     const pattern = lua.checkString(L, 2);
     this.#budget.charge(L, lua.stringLength(subject) / BYTES_PER_UNIT);
     const steps = estimateSteps(lua.u8, lua.stringStart(pattern), lua.stringLength(pattern), lua.stringLength(subject));
-    if (steps <= NATIVE_PATTERN_STEPS_MAX) return native(L);
+    // The estimate takes a leading caret for an anchor, but gmatch has none.
+    if (steps <= NATIVE_PATTERN_STEPS_MAX && lua.u8[lua.stringStart(pattern)] !== CARET) return native(L);
     lua.api.lua_settop(L, 2);
     lua.api.lua_pushnumber(L, 0);
     lua.api.lua_pushcclosure(L, this.#gmatchNext, 3);
@@ -216,7 +217,7 @@ class GuardedStrings {
     const countMax = Math.trunc(lua.optionalNumber(L, 4, lua.stringLength(subject) + 1));
     const matcher = this.#matcher(L, subject, pattern);
     let items = lua.stringStart(pattern);
-    const isAnchored = lua.u8[items] === 0x5e;
+    const isAnchored = lua.u8[items] === CARET;
     if (isAnchored) items++;
     let result = '';
     let count = 0;
@@ -271,6 +272,7 @@ class GuardedStrings {
     const lua = this.#lua;
     const text = lua.latin1(lua.checkString(L, 3));
     if (!text.includes('%')) return text;
+    matcher.countBytes(text.length);
     let result = '';
     for (let i = 0; i < text.length; i++) {
       const character = text.charAt(i);

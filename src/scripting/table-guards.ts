@@ -1,6 +1,6 @@
 /**
  * Guards for the functions of the table library that visit many items in one native call, which cannot be interrupted.
- * They are charged for those items.
+ * They are charged for those items. An expensive sort also gets a comparison function that charges for each step.
  *
  * With a negative position or a sparse table, a call can visit billions of missing items, and writing one of them can
  * rehash the whole table. So a call is refused if it could take more steps than the heap can hold items.

@@ -547,6 +547,7 @@ export const CASES: Readonly<Record<string, readonly ScriptCase[]>> = {
     "return string.rep('ab',3)",
     "return string.rep('',1e9)",
     'return {string.find(12345,34)}',
+    "local t={} for w in ('^a^ab'):gmatch('^a') do t[#t+1]=w end return t",
     'return {string.gsub(12321,2,7)}',
     "return string.find({},'x')",
     "return string.match('x')",

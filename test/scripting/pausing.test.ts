@@ -107,6 +107,13 @@ describe('a script that pauses', () => {
     });
   }
 
+  it('pauses between calls that take long, however few instructions lie between them', async () => {
+    const client = new ScriptClient(await createTestHost());
+    client.pauseOften();
+    client.eval("local s = ('x'):rep(1e6) for i = 1, 20 do s:upper() end");
+    assert.ok(client.pauseCount >= 20, `it paused ${client.pauseCount} times`);
+  });
+
   it('may take longer for one pass over a long string', async () => {
     const clock = new SteppingClock();
     clock.stepMs = 1;
