@@ -129,15 +129,21 @@ export class ReplyError {
   }
 }
 
-/** Total size of the texts in a reply, including those in arrays. The rest of a reply is small. */
-export function bulkBytes(reply: Reply): number {
-  if (typeof reply === 'string') return reply.length;
+/** Total size of the texts in a reply, at any depth, plus `itemBytes` for each item of an array, map or set. */
+export function bulkBytes(reply: Reply, itemBytes = 0): number {
+  if (typeof reply !== 'object' || reply === null) return typeof reply === 'string' ? reply.length : 0;
   if (reply instanceof Uint8Array) return reply.byteLength;
   if (reply instanceof EncodedReply) return reply.bytes.byteLength;
-  if (!Array.isArray(reply)) return 0;
-  let bytes = 0;
-  for (const item of reply as readonly Reply[]) bytes += bulkBytes(item);
-  return bytes;
+  if (Array.isArray(reply)) {
+    let bytes = reply.length * itemBytes;
+    for (const item of reply as readonly Reply[]) bytes += bulkBytes(item, itemBytes);
+    return bytes;
+  }
+  if (reply instanceof Status || reply instanceof ErrorReply || reply instanceof VerbatimReply)
+    return reply.text.length;
+  if (reply instanceof MapReply) return bulkBytes(reply.entries, itemBytes);
+  if (reply instanceof SetReply || reply instanceof PushReply) return bulkBytes(reply.items, itemBytes);
+  return reply instanceof BigNumberReply ? reply.digits.length : 0;
 }
 
 const MINUS = 0x2d;

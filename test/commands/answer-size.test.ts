@@ -22,4 +22,42 @@ describe('the size of an answer', () => {
     const call = { command, argv: mget(most / 2 + 1).map((word) => Buffer.from(word)), database: 0 };
     assert.throws(() => runTransaction(client.view, new Args(), { watched: [], calls: [call, call] }), Aborted);
   });
+
+  const long = 'x'.repeat(1024 * 1024);
+  for (const [write, read] of [
+    ['HSET k f', 'HGETALL k'],
+    ['SADD k', 'SMEMBERS k'],
+    ['XADD k 1-1 f', 'XREAD STREAMS k 0'],
+  ]) {
+    it(`ends EXEC whose replies are maps or sets: ${read}`, () => {
+      const client = new Client();
+      client.view.protocol = 3;
+      client.run(...write.split(' '), long);
+      const argv = read.split(' ').map((word) => Buffer.from(word));
+      const call = { command: dataCommandsByName.get(String(argv[0])), argv, database: 0 };
+      const calls = Array(ANSWER_BYTES_MAX / long.length + 1).fill(call);
+      assert.throws(() => runTransaction(client.view, new Args(), { watched: [], calls }), Aborted);
+    });
+  }
+
+  it('counts items without a text, too', () => {
+    const client = new Client();
+    Object.defineProperty(client.view, 'readBytesMax', { value: 10_000 });
+    client.run('RPUSH', 'list', ...Array(100).fill(''));
+    const gets = Array(100).fill(['GET', 'absent*']).flat();
+    assert.match(client.run('SORT', 'list', 'BY', 'nosort', ...gets), /^-ERR the answer would take more than/);
+    const argv = ['LRANGE', 'list', '0', '-1'].map((word) => Buffer.from(word));
+    const calls = Array(100).fill({ command: dataCommandsByName.get('LRANGE'), argv, database: 0 });
+    assert.throws(() => runTransaction(client.view, new Args(), { watched: [], calls }), Aborted);
+  });
+
+  for (const options of ['BY * ALPHA', 'BY nosort GET * STORE sorted']) {
+    it(`ends a SORT that copies one value again and again: ${options}`, () => {
+      const client = new Client();
+      Object.defineProperty(client.view, 'readBytesMax', { value: 4 * long.length });
+      client.run('SET', 'long', long);
+      client.run('RPUSH', 'list', ...Array(5).fill('long'));
+      assert.match(client.run('SORT', 'list', ...options.split(' ')), /^-ERR the answer would take more than/);
+    });
+  }
 });

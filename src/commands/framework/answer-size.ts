@@ -3,10 +3,14 @@
  * memory.
  */
 import { answerTooLarge } from '../../resp/errors.ts';
+import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { View } from './view.ts';
 
 /** Limit on the strings in one reply, in bytes. The longest value fits. */
 export const ANSWER_BYTES_MAX = 768 * 1024 * 1024;
+
+/** Even an empty item takes about this much, as a reference in an array or as its encoding. */
+const ITEM_BYTES = 8;
 
 type LimitedView = Pick<View, 'abort' | 'readBytesMax'>;
 
@@ -28,5 +32,10 @@ export class AnswerSize {
   add(bytes: number): void {
     this.#bytes += bytes;
     mustFitAnswer(this.#view, this.#bytes);
+  }
+
+  /** As `add`, for one item of the reply. */
+  addItem(item: Reply): void {
+    this.add(ITEM_BYTES + bulkBytes(item, ITEM_BYTES));
   }
 }

@@ -3,7 +3,7 @@
  * end would block all other requests.
  */
 import { ReplyBuffer } from '../../resp/encode.ts';
-import { bulkBytes, EncodedReply, MapReply, type Reply, SetReply } from '../../resp/reply.ts';
+import { EncodedReply, MapReply, type Reply, SetReply } from '../../resp/reply.ts';
 import { AnswerSize } from './answer-size.ts';
 import type { View } from './view.ts';
 
@@ -43,7 +43,7 @@ export class TextList {
 
   /** A text, or a text with what belongs to it. Aborts the request if the answer has become too long. */
   add(text: Reply): void {
-    this.#size.add(typeof text === 'string' ? text.length : bulkBytes(text));
+    this.#size.addItem(text);
     if (this.#encoded === null) this.#texts.push(text);
     else this.#encoded.write(text, this.#view.protocol);
   }

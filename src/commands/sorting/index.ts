@@ -5,6 +5,7 @@ import { fail, WRONG_TYPE } from '../../resp/errors.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { isCollection } from '../../values/codec.ts';
 import { parseScore } from '../../values/score.ts';
+import { AnswerSize } from '../framework/answer-size.ts';
 import { defineCommand } from '../framework/define.ts';
 import type { DataCommand } from '../framework/spec.ts';
 import { findElements, type KeyRef, readKeyRef } from '../collections/elements.ts';
@@ -158,10 +159,13 @@ function* inOrder(
   if (by !== null) yield* expectKeys(view, keyRef, texts, [by]);
   const items: Weighted[] = [];
   const seen = { isUnsortable: false };
+  const size = new AnswerSize(view);
   yield* eachInSteps(texts.length, (i) => {
     const text = texts[i] ?? '';
     const found = by === null ? text : by.find(view, keyRef.namespace, text);
     const weight = found instanceof Uint8Array ? latin1Of(found) : found;
+    // Many elements can name the same long value, and each keeps a copy of it.
+    if (isAlphabetic && by !== null) size.add(weight?.length ?? 0);
     const number = isAlphabetic || weight === null ? 0 : numberIn(weight);
     if (number === undefined) seen.isUnsortable = true;
     items.push({ text, weight: isAlphabetic ? weight : (number ?? 0) });
@@ -226,8 +230,10 @@ function* store(
   answerAt: (i: number) => string | Uint8Array | null,
 ): InSteps<number> {
   const texts: string[] = [];
+  const size = new AnswerSize(view);
   yield* eachInSteps(count, (i) => {
     const text = answerAt(i) ?? '';
+    size.add(text.length);
     texts.push(typeof text === 'string' ? text : latin1Of(text));
   });
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);

@@ -12,7 +12,7 @@ import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
-import { NULL_ARRAY, type Reply, ReplyError, bulkBytes } from '../../resp/reply.ts';
+import { NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';
 
@@ -56,7 +56,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
       replies.push(replyOfFailure(view, savepoint, thrown));
     }
     view.afterCall?.();
-    size.add(bulkBytes(replies.at(-1) ?? null));
+    size.addItem(replies.at(-1) ?? null);
   }
   return replies;
 }

@@ -3,7 +3,7 @@
  * requests or large replies.
  */
 import type { Work } from '../../cluster/work.ts';
-import { bulkBytes, MapReply, type Reply, SetReply, VerbatimReply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import {
   SLOWLOG_ARGUMENT_BYTES_MAX,
@@ -83,18 +83,6 @@ export class CommandLog {
   reply(count: number): Reply {
     return this.#entries.slice(0, count === -1 ? undefined : count);
   }
-}
-
-/** The size of a reply, for which short parts such as integers do not count. */
-export function replyBytes(reply: Reply): number {
-  if (typeof reply !== 'object') return typeof reply === 'string' ? reply.length : 0;
-  if (reply instanceof VerbatimReply) return reply.text.length;
-  if (reply instanceof MapReply) return replyBytes(reply.entries);
-  if (reply instanceof SetReply) return replyBytes(reply.items);
-  if (!Array.isArray(reply)) return bulkBytes(reply);
-  let bytes = 0;
-  for (const item of reply as readonly Reply[]) bytes += replyBytes(item);
-  return bytes;
 }
 
 /** As slowlogCreateEntry of Redis 7: at most 32 arguments of at most 128 bytes, and notes on what was left out. */

@@ -2,13 +2,13 @@
  * Records commands in the statistics and the command logs, and shows them to MONITOR. (Hot path: `record` and
  * `recordSizes` run once per command. Bench: test/server/dispatch-cost.)
  */
-import { errorOf, type Reply } from '../../resp/reply.ts';
+import { bulkBytes, errorOf, type Reply } from '../../resp/reply.ts';
 import { type CommandEntry, ENTRY } from '../command-entry.ts';
 import type { ServerContext } from '../context.ts';
 import type { ClusterSlot } from '../session/pending.ts';
 import type { SessionState } from '../session/session-state.ts';
 import type { Session } from '../session/session.ts';
-import { type LoggedCommand, replyBytes } from './command-log.ts';
+import type { LoggedCommand } from './command-log.ts';
 import { countLockRequest } from './lock-requests.ts';
 import type { Monitors } from './monitor.ts';
 
@@ -98,7 +98,7 @@ export class CommandRecorder {
     const { live } = this.#context;
     let sentBytes = 0;
     for (const word of argv) sentBytes += word.length;
-    const receivedBytes = replyBytes(reply);
+    const receivedBytes = bulkBytes(reply);
     if (sentBytes < live.largeRequestBytes && receivedBytes < live.largeReplyBytes) return;
     // The pages of one backup would fill a whole log.
     if (entry.session?.takesLong === 'working') return;
