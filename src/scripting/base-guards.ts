@@ -113,7 +113,7 @@ export function baseGuards(
       const name = lua.type(L, 2) <= TYPE.nil ? '=(load)' : lua.latin1(lua.checkString(L, 2));
       api.lua_settop(L, 2);
       const pieces: Buffer[] = [];
-      for (;;) {
+      for (let bytes = 0; ;) {
         api.lua_pushvalue(L, 1);
         const status = api.lua_pcall(L, 0, 1, 0);
         if (budget.isAborted) return budget.continueAbort(L);
@@ -129,6 +129,8 @@ export function baseGuards(
         api.lua_settop(L, 2);
         if (piece.length === 0) break;
         pieces.push(piece);
+        bytes += piece.length;
+        budget.mustFit(L, bytes);
         budget.charge(L, piece.length);
       }
       return loadText(lua, L, Buffer.concat(pieces), name);

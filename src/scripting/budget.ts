@@ -194,6 +194,19 @@ export class Budget {
   }
 
   /**
+   * Ends the run if what a call has copied or visited is larger than the heap may be. The heap's own limit does not
+   * ensure that, because a value can refer to one string or table any number of times. A table's slot counts as a byte.
+   */
+  mustFit(L: LuaState, bytes: number): void {
+    if (bytes > this.#limits.memoryBytesMax) this.abortForMemory(L);
+  }
+
+  /** As `mustFit`, after the end of the script. Throws if the limit is exceeded. */
+  mustFitAfterEnd(bytes: number): void {
+    if (bytes > this.#limits.memoryBytesMax) throw this.#memoryError();
+  }
+
+  /**
    * Counts work outside of Lua instructions; a unit costs about as much as an instruction. Returns true if it has found
    * that a pause is due. The hook then makes that pause as soon as the call has returned.
    */

@@ -49,7 +49,12 @@ export class Converter {
   readonly #string: number;
   readonly #map: number;
   readonly #set: number;
+  /** The size of the reply so far: its elements, the bytes of its bulk strings, and the rest (see Budget.mustFit). */
   #elements = 0;
+  #bulkBytes = 0;
+  #otherBytes = 0;
+  /** By address. */
+  readonly #sharedCopies = new Map<number, Buffer>();
 
   constructor(lua: Lua, budget: Budget) {
     this.#lua = lua;
@@ -214,8 +219,12 @@ export class Converter {
 
   /** Converts the value at `address` to a reply, which does not refer to Lua's memory. */
   read(address: number, protocol: Protocol): Reply {
-    this.#elements = 0;
-    return this.#read(address, protocol, 0);
+    this.#elements = this.#bulkBytes = this.#otherBytes = 0;
+    try {
+      return this.#read(address, protocol, 0);
+    } finally {
+      if (this.#sharedCopies.size > 0) this.#sharedCopies.clear();
+    }
   }
 
   /** The text of an error value, if it is a table with a string or number under `err`; else null. */
@@ -232,7 +241,7 @@ export class Converter {
     const lua = this.#lua;
     switch (lua.typeAt(address)) {
       case TYPE.string:
-        return lua.copy(lua.pointerAt(address));
+        return this.#readBulk(lua.pointerAt(address));
       case TYPE.number:
         return toInteger64(lua.numberAt(address));
       case TYPE.boolean: {
@@ -246,6 +255,24 @@ export class Converter {
       default:
         return null;
     }
+  }
+
+  /**
+   * A reply that outgrows the heap repeats its strings, as equal values of different keys do. From then on it shares
+   * their copies, so that an oversized reply takes no more memory until the caller refuses it.
+   */
+  #readBulk(string: number): Buffer {
+    this.#bulkBytes += this.#lua.stringLength(string);
+    if (this.#bulkBytes <= this.#budget.memoryBytesMax) return this.#lua.copy(string);
+    return this.#sharedCopies.getOrInsertComputed(string, this.#copy);
+  }
+
+  readonly #copy = (string: number): Buffer => this.#lua.copy(string);
+
+  #readText(field: number): string {
+    const string = this.#lua.pointerAt(field);
+    this.#countBytes(this.#lua.stringLength(string));
+    return this.#lua.latin1(string);
   }
 
   #readTable(table: number, protocol: Protocol, depth: number): Reply {
@@ -265,13 +292,13 @@ export class Converter {
   #readTyped(table: number, protocol: Protocol, depth: number): Reply {
     const lua = this.#lua;
     let field = this.#typedField(table, this.#err, TYPE.string);
-    if (field !== 0) return new ErrorReply(withoutLineEnd(cString(lua.latin1(lua.pointerAt(field)))));
+    if (field !== 0) return new ErrorReply(withoutLineEnd(cString(this.#readText(field))));
     field = this.#typedField(table, this.#ok, TYPE.string);
-    if (field !== 0) return new Status(cString(lua.latin1(lua.pointerAt(field))));
+    if (field !== 0) return new Status(cString(this.#readText(field)));
     field = this.#typedField(table, this.#double, TYPE.number);
     if (field !== 0) return new DoubleReply(lua.numberAt(field));
     field = this.#typedField(table, this.#bigNumber, TYPE.string);
-    if (field !== 0) return new BigNumberReply(lua.latin1(lua.pointerAt(field)).replace(/[\r\n]/g, ' '));
+    if (field !== 0) return new BigNumberReply(this.#readText(field).replace(/[\r\n]/g, ' '));
     field = this.#typedField(table, this.#verbatim, TYPE.table);
     if (field !== 0) {
       const verbatim = this.#readVerbatim(lua.pointerAt(field));
@@ -287,6 +314,7 @@ export class Converter {
   #readMap(table: number, protocol: Protocol, depth: number): MapReply {
     const lua = this.#lua;
     const entries: [Reply, Reply][] = [];
+    this.#countBytes(lua.capacity(table));
     for (let at = lua.entryFrom(table, 0); at !== -1; at = lua.entryFrom(table, at + 1)) {
       this.#count();
       const key = this.#readKey(table, at, protocol, depth);
@@ -298,6 +326,7 @@ export class Converter {
   #readSet(table: number, protocol: Protocol, depth: number): SetReply {
     const lua = this.#lua;
     const items: Reply[] = [];
+    this.#countBytes(lua.capacity(table));
     for (let at = lua.entryFrom(table, 0); at !== -1; at = lua.entryFrom(table, at + 1)) {
       this.#count();
       items.push(this.#readKey(table, at, protocol, depth));
@@ -311,20 +340,22 @@ export class Converter {
   }
 
   #readVerbatim(table: number): VerbatimReply | null {
-    const lua = this.#lua;
     const format = this.#typedField(table, this.#format, TYPE.string);
     const text = this.#typedField(table, this.#string, TYPE.string);
     if (format === 0 || text === 0) return null;
-    const name = cString(lua.latin1(lua.pointerAt(format)))
-      .slice(0, 3)
-      .padEnd(3);
-    return new VerbatimReply(name, lua.latin1(lua.pointerAt(text)));
+    const name = cString(this.#readText(format)).slice(0, 3).padEnd(3);
+    return new VerbatimReply(name, this.#readText(text));
   }
 
   /** Address of the value under the key if it is of that type, else 0. */
   #typedField(table: number, key: number, type: number): number {
     const field = this.#lua.fieldOf(table, key);
     return field !== 0 && this.#lua.typeAt(field) === type ? field : 0;
+  }
+
+  #countBytes(bytes: number): void {
+    this.#otherBytes += bytes;
+    this.#budget.mustFitAfterEnd(this.#otherBytes);
   }
 
   #count(): void {

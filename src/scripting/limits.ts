@@ -46,5 +46,8 @@ export const NATIVE_SORT_STEPS_MAX = 20_000_000;
 /** Nesting of pattern items in our own matcher. */
 export const PATTERN_DEPTH_MAX = 200;
 
+/** A line of redis.log is cut to this length, as in Redis (LOG_MAX_LEN). */
+export const LOG_LINE_BYTES_MAX = 1024;
+
 /** Modules that cjson.new may create within one run. */
 export const CJSON_MODULES_MAX = 1_000;

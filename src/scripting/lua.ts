@@ -171,9 +171,8 @@ export class Lua extends LuaInstance {
     return string + STRING_BYTES;
   }
 
-  /** One character per byte. */
-  latin1(string: number): string {
-    const length = this.stringLength(string);
+  /** The first `length` bytes, as one character per byte. */
+  latin1(string: number, length = this.stringLength(string)): string {
     const start = string + STRING_BYTES;
     if (length > JOINED_TEXT_MAX) return sliceLatin1(this.u8, start, start + length);
     let text = '';
@@ -181,9 +180,8 @@ export class Lua extends LuaInstance {
     return text;
   }
 
-  /** A copy that the caller owns. */
-  copy(string: number): Buffer {
-    const length = this.stringLength(string);
+  /** A copy of the first `length` bytes, which the caller owns. */
+  copy(string: number, length = this.stringLength(string)): Buffer {
     const start = string + STRING_BYTES;
     const target = Buffer.allocUnsafe(length);
     const { u8 } = this;

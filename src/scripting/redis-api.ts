@@ -7,6 +7,7 @@ import { ErrorReply, type Protocol, type Reply, ReplyError } from '../resp/reply
 import { ArgumentCache } from './argument-cache.ts';
 import type { Budget } from './budget.ts';
 import type { Converter } from './convert.ts';
+import { LOG_LINE_BYTES_MAX } from './limits.ts';
 import { type Lua, TYPE } from './lua.ts';
 import type { LibraryEntries } from './sandbox.ts';
 import { type EngineKind, LOG_LEVELS, type ScriptRun, SUSPENDED } from './script-run.ts';
@@ -186,11 +187,15 @@ export class RedisApi {
     const lua = this.#lua;
     const count = lua.top(L);
     if (count === 0) return SCRIPT_NO_ARGUMENTS;
-    for (let index = 1; index <= count; index++) {
+    for (let index = 1, bytes = 0; index <= count; index++) {
       const address = lua.slot(L, index);
       const type = lua.typeAt(address);
-      if (type === TYPE.string) argv[index - 1] = this.#cache.ofString(L, index, lua.pointerAt(address));
-      else if (type === TYPE.number) argv[index - 1] = this.#cache.ofNumber(lua.numberAt(address));
+      if (type === TYPE.string) {
+        const string = lua.pointerAt(address);
+        bytes += lua.stringLength(string);
+        this.#budget.mustFit(L, bytes);
+        argv[index - 1] = this.#cache.ofString(L, index, string);
+      } else if (type === TYPE.number) argv[index - 1] = this.#cache.ofNumber(lua.numberAt(address));
       else {
         argv.length = index - 1;
         lua.clear(L);
@@ -253,9 +258,13 @@ export class RedisApi {
     const known = Object.values(LOG_LEVELS).find((value) => value === Math.trunc(level));
     if (known === undefined) return this.#fail(L, 'Invalid debug level.', true);
     const parts: string[] = [];
-    for (let index = 2; index <= count; index++) {
+    for (let index = 2, room = LOG_LINE_BYTES_MAX; index <= count && room >= 0; index++) {
       const type = lua.type(L, index);
-      if (type === TYPE.string || type === TYPE.number) parts.push(lua.describe(L, index));
+      if (type !== TYPE.string && type !== TYPE.number) continue;
+      const string = lua.checkString(L, index);
+      const length = Math.min(lua.stringLength(string), room);
+      parts.push(lua.latin1(string, length));
+      room -= length + 1;
     }
     const message = parts.join(' ');
     this.#budget.charge(L, message.length);

@@ -289,6 +289,7 @@ class GuardedStrings {
         lua.api.lua_tolstring(L, -1, 0);
         result += lua.popText(L);
       }
+      this.#budget.mustFit(L, result.length);
     }
     return result;
   }

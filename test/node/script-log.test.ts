@@ -34,11 +34,6 @@ describe('log of scripts', () => {
     ]);
   });
 
-  it('cuts long lines', () => {
-    create().write(2, 'x'.repeat(5_000));
-    assert.equal(lines[0]?.length, 'info a script says {"message":""}'.length + 1024);
-  });
-
   it('takes a hundred lines at once and twenty a second, and says how many it dropped', () => {
     const scripts = create();
     for (let i = 0; i < 150; i++) scripts.write(2, 'x');

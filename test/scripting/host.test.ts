@@ -315,6 +315,16 @@ describe('script host', () => {
     assert.equal(own(1), '$16\r\n0.52483957937213\r\n');
   });
 
+  it('redis.log cuts a long line, so that the lines of a run take little memory', () => {
+    const lines: string[] = [];
+    const log = (_level, message) => lines.push(message);
+    for (const length of [1_021, 1_023, 1_024, 5_000]) run(`redis.log(2, ('x'):rep(${length}), 123, 'y')`, { log });
+    assert.deepEqual(
+      lines,
+      [1_021, 1_023, 1_024, 5_000].map((length) => `${'x'.repeat(length)} 123 y`.slice(0, 1_024)),
+    );
+  });
+
   it('redis.log hands on level and text', () => {
     const logged: [number, string][] = [];
     run("redis.log(redis.LOG_WARNING, 'a', 1, true, 'b\\0c')", {

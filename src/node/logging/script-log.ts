@@ -1,13 +1,8 @@
-/**
- * Passes lines of redis.log to the node's log. Long lines are cut like in Redis, and their rate is limited, because a
- * script may write any number of them.
- */
+/** Passes lines of redis.log to the node's log. Their rate is limited, because scripts may write any number of them. */
 import type { Logger } from '../../base/log.ts';
 import type { Clock } from '../../base/platform.ts';
 import { LOG_LEVELS, type ScriptLogLevel } from '../../scripting/script-run.ts';
 
-/** LOG_MAX_LEN of Redis (server.h). */
-const LINE_BYTES_MAX = 1024;
 /** Lines that are accepted at once, and the number that each further second allows. */
 const BURST_LINES = 100;
 const LINES_PER_SECOND = 20;
@@ -32,7 +27,7 @@ export class ScriptLog {
       this.#log.warn('lines of scripts were dropped: there were too many', { count: this.#dropped });
       this.#dropped = 0;
     }
-    const fields = { message: Buffer.from(message.slice(0, LINE_BYTES_MAX), 'latin1').toString('utf8') };
+    const fields = { message: Buffer.from(message, 'latin1').toString('utf8') };
     switch (level) {
       case LOG_LEVELS.warning:
         this.#log.warn('a script says', fields);

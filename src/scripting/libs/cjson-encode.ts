@@ -37,6 +37,8 @@ class Encoder {
   readonly #L: LuaState;
   readonly #settings: CjsonSettings;
   #bytes = 0;
+  /** Of the tables that were encoded, with the empty ones. */
+  #slotCount = 0;
 
   constructor(lua: Lua, budget: Budget, L: LuaState, settings: CjsonSettings) {
     this.#lua = lua;
@@ -100,6 +102,10 @@ class Encoder {
     if (depth > this.#settings.encodeDepthMax || depth > DEPTH_MAX) {
       return this.#lua.raiseAt(this.#L, `Cannot serialise, excessive nesting (${depth})`);
     }
+    const capacity = this.#lua.capacity(table);
+    this.#slotCount += capacity;
+    this.#budget.mustFit(this.#L, this.#slotCount);
+    this.#budget.charge(this.#L, capacity);
     const length = this.#arrayLength(table);
     return length > 0 ? this.#array(table, length, depth) : this.#object(table, depth);
   }

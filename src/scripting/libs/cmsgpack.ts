@@ -38,6 +38,8 @@ class Packer {
   readonly #lua: Lua;
   readonly #budget: Budget;
   readonly #out = new ByteWriter();
+  /** Of the tables that were packed, with the empty ones. */
+  #slotCount = 0;
 
   constructor(lua: Lua, budget: Budget) {
     this.#lua = lua;
@@ -48,6 +50,7 @@ class Packer {
     const count = this.#lua.top(L);
     if (count === 0) return this.#lua.raiseArgument(L, 0, 'MessagePack pack needs input.');
     this.#out.reset(KEEP_BYTES_MAX);
+    this.#slotCount = 0;
     for (let index = 1; index <= count; index++) this.#pack(L, this.#lua.slot(L, index), 0);
     this.#lua.pushBytes(L, this.#out.finish());
     return 1;
@@ -57,6 +60,7 @@ class Packer {
     const lua = this.#lua;
     const out = this.#out;
     this.#budget.charge(L, 1);
+    this.#budget.mustFit(L, out.length + this.#slotCount);
     switch (lua.typeAt(address)) {
       case TYPE.string:
         this.#packString(L, lua.pointerAt(address));
@@ -167,7 +171,8 @@ class Packer {
         else if (key > greatest) greatest = key;
       }
     }
-    this.#budget.charge(L, length);
+    this.#slotCount += lua.capacity(table);
+    this.#budget.charge(L, lua.capacity(table));
     return { length, isArray: isArray && greatest === length };
   }
 }

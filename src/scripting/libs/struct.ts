@@ -109,16 +109,17 @@ function pack(lua: Lua, budget: Budget, L: LuaState): number {
     else if (option === 'x') add(Buffer.alloc(1));
     else if (option === 'f' || option === 'd') add(floatBytes(lua.checkNumber(L, argument++), size, format.isLittle));
     else if (option === 'c' || option === 's') {
-      const text = lua.copy(lua.checkString(L, argument++));
-      if (size === 0) size = text.length;
-      if (text.length < size) return lua.raiseArgument(L, argument, 'string too short');
-      add(text.subarray(0, size));
+      const string = lua.checkString(L, argument++);
+      if (size === 0) size = lua.stringLength(string);
+      if (lua.stringLength(string) < size) return lua.raiseArgument(L, argument, 'string too short');
+      add(lua.copy(string, size));
       if (option === 's') {
         add(Buffer.alloc(1));
         size++;
       }
     } else format.control(option);
     position += size;
+    budget.mustFit(L, position);
   }
   lua.pushBytes(L, Buffer.concat(parts));
   return 1;
