@@ -37,6 +37,8 @@ const INTERVAL_MS_MAX = 5;
 const INTERVAL_MIN = 2;
 /** Units of work between two readings of the clock. */
 const WORK_PER_CHECK = 50_000;
+/** Units charged for one command. */
+const COMMAND_UNITS = 100;
 /** Share of the memory limit above which garbage is collected completely, not incrementally. */
 const EAGER_SHARE = 0.4;
 /** Growth since the last complete collection that starts the next one. */
@@ -216,6 +218,15 @@ export class Budget {
     this.#instructions += this.#work;
     this.#work = 0;
     this.checkLimits(L);
+    return this.#pauseSoonIfDue(L);
+  }
+
+  /** As `charge`, for a command. Its cost is unknown, so the script may pause after each one, as EXEC does. */
+  chargeCommand(L: LuaState): void {
+    if (!this.charge(L, COMMAND_UNITS)) this.#pauseSoonIfDue(L);
+  }
+
+  #pauseSoonIfDue(L: LuaState): boolean {
     const isPauseDue = this.#isPauseDue?.() === true;
     if (isPauseDue) this.#arm(L, INTERVAL_MIN);
     return isPauseDue;

@@ -19,8 +19,6 @@ const SCRIPT_NO_ARGUMENTS = new ErrorReply('ERR Please specify at least one argu
 const SCRIPT_ARGUMENT_TYPE = new ErrorReply('ERR Lua redis lib command arguments must be strings or integers');
 
 const REPL_ALL = 3;
-/** Units charged for one command. */
-const COMMAND_UNITS = 100;
 
 type Calls = Pick<ScriptRun, 'call' | 'failed' | 'checkCommand' | 'log'>;
 
@@ -144,7 +142,7 @@ export class RedisApi {
     const argv = new Array<Buffer>(this.#lua.top(L));
     const invalid = this.#readArguments(L, argv);
     if (invalid !== null) return this.#reportFailure(L, argv, invalid) ?? this.#answerError(L, invalid.text, raises);
-    this.#budget.charge(L, COMMAND_UNITS);
+    this.#budget.chargeCommand(L);
     let reply: Reply | typeof SUSPENDED;
     try {
       reply = this.#mustRun().call(argv, this.mode, this.#threads().mayLeave(L));

@@ -114,6 +114,13 @@ describe('a script that pauses', () => {
     assert.ok(client.pauseCount >= 20, `it paused ${client.pauseCount} times`);
   });
 
+  it('pauses between commands, because each may take long', async () => {
+    const client = new ScriptClient(await createTestHost());
+    client.pauseOften();
+    client.eval("for i = 1, 20 do redis.pcall('get', 'k') end");
+    assert.ok(client.pauseCount >= 19, `it paused ${client.pauseCount} times`);
+  });
+
   it('may take longer for one pass over a long string', async () => {
     const clock = new SteppingClock();
     clock.stepMs = 1;
