@@ -14,6 +14,8 @@ export const LOAD_MS_MAX = 500;
 export const INSTRUCTIONS_MAX = 2_000_000_000;
 /** Instructions between two checks of the clock and the heap. */
 export const INSTRUCTIONS_PER_CHECK = 1_000;
+/** Copying or passing over this many bytes counts as one instruction, or as one step of a pattern. */
+export const BYTES_PER_UNIT = 16;
 /** An engine whose memory has grown beyond this is replaced after the run, because WebAssembly memory never shrinks. */
 export const RETAINED_BYTES_MAX = 40 * 1024 * 1024;
 /**

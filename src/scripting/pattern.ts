@@ -6,15 +6,13 @@
  * pattern are read directly in Lua's memory: addresses are absolute, and valid while the strings are on the stack.
  */
 import type { Lua } from './lua.ts';
-import { PATTERN_DEPTH_MAX } from './limits.ts';
+import { BYTES_PER_UNIT, PATTERN_DEPTH_MAX } from './limits.ts';
 
 const ESCAPE = 0x25;
 const CAPTURES_MAX = 32;
 const UNFINISHED = -1;
 const POSITION = -2;
 const STEPS_PER_CHARGE = 4_096;
-/** Passing over this many bytes of a set or a replacement counts as one step. */
-const BYTES_PER_STEP = 16;
 
 export const CARET = 0x5e;
 const DOLLAR = 0x24;
@@ -79,7 +77,7 @@ export class Matcher {
 
   /** Counts a pass over a set or a replacement, which is repeated for each position in the subject. */
   countBytes(bytes: number): void {
-    this.#step(Math.floor(bytes / BYTES_PER_STEP));
+    this.#step(Math.floor(bytes / BYTES_PER_UNIT));
   }
 
   #step(count = 1): void {
@@ -317,13 +315,17 @@ function isInClass(code: number, classCode: number): boolean {
 
 /**
  * Upper estimate of the native matcher's steps. Each repetition may back up over the whole subject, an optional item
- * doubles the possibilities, and a search that is not anchored starts at every position.
+ * doubles the possibilities, and a search that is not anchored starts at every position. `mayAnchor` is false for gmatch,
+ * which takes a leading caret as text.
  */
-export function estimateSteps(u8: Uint8Array, pattern: number, patternLength: number, subjectLength: number): number {
-  const length = subjectLength + 1;
-  let steps = patternLength;
-  if (u8[pattern] !== CARET) steps *= length;
-  for (let at = pattern; at < pattern + patternLength; at++) {
+export function estimateSteps(lua: Lua, subject: number, pattern: number, mayAnchor = true): number {
+  const { u8 } = lua;
+  const length = lua.stringLength(subject) + 1;
+  const start = lua.stringStart(pattern);
+  const end = start + lua.stringLength(pattern);
+  let steps = end - start;
+  if (!mayAnchor || u8[start] !== CARET) steps *= length;
+  for (let at = start; at < end; at++) {
     const code = u8[at] as number;
     if (code === ESCAPE) {
       at++;

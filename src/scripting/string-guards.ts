@@ -9,15 +9,13 @@
  * All other integer arguments have passed integer-guards.ts.
  */
 import type { Budget } from './budget.ts';
-import { NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
+import { BYTES_PER_UNIT, NATIVE_PATTERN_STEPS_MAX, NATIVE_SEARCH_STEPS_MAX } from './limits.ts';
 import { type Lua, TYPE, upvalue } from './lua.ts';
 import { CAPTURE_MARKS, CARET, estimateSteps, isPlain, Matcher, PatternError } from './pattern.ts';
 import type { GuardMaker } from './sandbox.ts';
 import { widenIntegers } from './string-format.ts';
 import type { CFunction, LuaState } from './wasm.ts';
 
-/** Bytes copied for one unit of work. */
-const BYTES_PER_UNIT = 16;
 /** A match within this many steps for each byte of its subject is only long, and does not count as backtracking. */
 const LINEAR_STEPS_PER_BYTE = 8;
 /** A single result may use the memory limit divided by this, because building it takes the same amount again. */
@@ -90,12 +88,11 @@ class GuardedStrings {
     const subjectLength = lua.stringLength(subject);
     const patternLength = lua.stringLength(pattern);
     this.#budget.charge(L, subjectLength / BYTES_PER_UNIT);
-    const patternStart = lua.stringStart(pattern);
-    if (isFind && (lua.api.lua_toboolean(L, 4) !== 0 || isPlain(lua.u8, patternStart, patternLength))) {
+    if (isFind && (lua.api.lua_toboolean(L, 4) !== 0 || isPlain(lua.u8, lua.stringStart(pattern), patternLength))) {
       if (subjectLength * patternLength <= NATIVE_SEARCH_STEPS_MAX) return native(L);
       return this.#findText(L, subject, pattern);
     }
-    if (estimateSteps(lua.u8, patternStart, patternLength, subjectLength) <= NATIVE_PATTERN_STEPS_MAX) return native(L);
+    if (estimateSteps(lua, subject, pattern) <= NATIVE_PATTERN_STEPS_MAX) return native(L);
     return this.#counted(L, () => this.#findPattern(L, subject, pattern, isFind));
   }
 
@@ -167,9 +164,7 @@ class GuardedStrings {
     const subject = lua.checkString(L, 1);
     const pattern = lua.checkString(L, 2);
     this.#budget.charge(L, lua.stringLength(subject) / BYTES_PER_UNIT);
-    const steps = estimateSteps(lua.u8, lua.stringStart(pattern), lua.stringLength(pattern), lua.stringLength(subject));
-    // The estimate takes a leading caret for an anchor, but gmatch has none.
-    if (steps <= NATIVE_PATTERN_STEPS_MAX && lua.u8[lua.stringStart(pattern)] !== CARET) return native(L);
+    if (estimateSteps(lua, subject, pattern, false) <= NATIVE_PATTERN_STEPS_MAX) return native(L);
     lua.api.lua_settop(L, 2);
     lua.api.lua_pushnumber(L, 0);
     lua.api.lua_pushcclosure(L, this.#gmatchNext, 3);
@@ -206,7 +201,7 @@ class GuardedStrings {
     const subjectLength = lua.stringLength(subject);
     this.#budget.charge(L, subjectLength / BYTES_PER_UNIT);
     const textBytes = replacement === TYPE.string ? lua.stringLength(lua.pointerAt(lua.slot(L, 3))) : 0;
-    const steps = estimateSteps(lua.u8, lua.stringStart(pattern), lua.stringLength(pattern), subjectLength);
+    const steps = estimateSteps(lua, subject, pattern);
     if (steps <= NATIVE_PATTERN_STEPS_MAX && (subjectLength + 1) * (textBytes + 1) <= this.#resultBytesMax)
       return native(L);
     return this.#counted(L, () => this.#replaceAll(L, subject, pattern));

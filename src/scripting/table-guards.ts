@@ -14,7 +14,7 @@ import type { LuaState } from './wasm.ts';
 /** Array items that are moved for one unit of work. */
 const ITEMS_PER_UNIT = 4;
 /** Comparing this many bytes of two strings takes as long as one step of a sort. */
-const BYTES_PER_STEP = 64;
+const BYTES_PER_SORT_STEP = 64;
 
 export function tableGuards(lua: Lua, budget: Budget): Readonly<Record<string, GuardMaker>> {
   const { api } = lua;
@@ -45,7 +45,7 @@ export function tableGuards(lua: Lua, budget: Budget): Readonly<Record<string, G
   /** The most steps that a comparison with the value at the top of the stack can take. */
   const stepsToCompare = (L: LuaState): number => {
     const slot = lua.topSlot(L);
-    return lua.typeAt(slot) === TYPE.string ? 1 + lua.stringLength(lua.pointerAt(slot)) / BYTES_PER_STEP : 1;
+    return lua.typeAt(slot) === TYPE.string ? 1 + lua.stringLength(lua.pointerAt(slot)) / BYTES_PER_SORT_STEP : 1;
   };
   const countingLessThan = lua.addFunction((L) => {
     budget.chargeUnbounded(L, stepsToCompare(L));

@@ -152,12 +152,7 @@ describe('pattern matcher', () => {
         taken += count;
       });
       search(matcher, lua.stringStart(string));
-      const estimated = estimateSteps(
-        lua.u8,
-        lua.stringStart(string),
-        lua.stringLength(string),
-        lua.stringLength(pointer(L)),
-      );
+      const estimated = estimateSteps(lua, pointer(L), string);
       api.lua_settop(L, 0);
       return { taken, estimated };
     };
