@@ -45,7 +45,8 @@ describe('the size of an answer', () => {
     Object.defineProperty(client.view, 'readBytesMax', { value: 10_000 });
     client.run('RPUSH', 'list', ...Array(100).fill(''));
     const gets = Array(100).fill(['GET', 'absent*']).flat();
-    assert.match(client.run('SORT', 'list', 'BY', 'nosort', ...gets), /^-ERR the answer would take more than/);
+    for (const store of [[], ['STORE', 'sorted']])
+      assert.match(client.run('SORT', 'list', 'BY', 'nosort', ...gets, ...store), /^-ERR the answer would take more/);
     const argv = ['LRANGE', 'list', '0', '-1'].map((word) => Buffer.from(word));
     const calls = Array(100).fill({ command: dataCommandsByName.get('LRANGE'), argv, database: 0 });
     assert.throws(() => runTransaction(client.view, new Args(), { watched: [], calls }), Aborted);

@@ -6,7 +6,7 @@ import { answerTooLarge } from '../../resp/errors.ts';
 import { bulkBytes, type Reply } from '../../resp/reply.ts';
 import type { View } from './view.ts';
 
-/** Limit on the strings in one reply, in bytes. The longest value fits. */
+/** Limit on the size of one reply, in bytes. The longest value fits. */
 export const ANSWER_BYTES_MAX = 768 * 1024 * 1024;
 
 /** Even an empty item takes about this much, as a reference in an array or as its encoding. */

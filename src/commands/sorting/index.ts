@@ -93,8 +93,15 @@ function* sortSteps(view: View, keyRef: KeyRef, options: SortOptions, isInScript
     const element = chosen[Math.floor(i / gets.length)] ?? '';
     return (gets[i % gets.length] as Pattern).find(view, keyRef.namespace, element);
   };
-  if (destination !== null)
-    return yield* store(view, { namespace: keyRef.namespace, key: destination }, count, answerAt);
+  if (destination !== null) {
+    const size = new AnswerSize(view);
+    return yield* store(view, { namespace: keyRef.namespace, key: destination }, count, (i) => {
+      const text = answerAt(i);
+      // Without GET, the result is no larger than the source.
+      if (gets.length > 0) size.addItem(text);
+      return text;
+    });
+  }
   const reply = new TextList(view, 'array', count);
   yield* eachInSteps(count, (i) => {
     reply.add(answerAt(i));
@@ -230,10 +237,8 @@ function* store(
   answerAt: (i: number) => string | Uint8Array | null,
 ): InSteps<number> {
   const texts: string[] = [];
-  const size = new AnswerSize(view);
   yield* eachInSteps(count, (i) => {
     const text = answerAt(i) ?? '';
-    size.add(text.length);
     texts.push(typeof text === 'string' ? text : latin1Of(text));
   });
   const isReplaced = view.remove(keyRef.namespace, keyRef.key);
