@@ -53,7 +53,7 @@ export class Converter {
   #elements = 0;
   #bulkBytes = 0;
   #otherBytes = 0;
-  /** By address. */
+  /** The copies that `#readBulk` shares, by the address of their string. */
   readonly #sharedCopies = new Map<number, Buffer>();
 
   constructor(lua: Lua, budget: Budget) {

@@ -35,6 +35,12 @@ describe('a repeated value in a script', () => {
     });
   }
 
+  it('aborts a script whose reply is too large, wherever it runs', () => {
+    const script = `redis.call('set', 'k', 'v') ${STRINGS} for i=1,1e3 do t[i] = s end return t`;
+    assert.match(client.eval(script).text, /^ERR the answer would take more than/);
+    assert.equal(client.view.find(0, 'k'), undefined);
+  });
+
   it('is shared by the bulk strings of a reply that is larger than the heap', () => {
     for (const letter of 'abc') {
       const reply = client.eval(`collectgarbage() ${STRINGS.replace('x', letter)} t[#t+1] = 'end' return t`);

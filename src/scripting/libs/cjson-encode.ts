@@ -37,7 +37,7 @@ class Encoder {
   readonly #L: LuaState;
   readonly #settings: CjsonSettings;
   #bytes = 0;
-  /** Of the tables that were encoded, with the empty ones. */
+  /** The slots of the tables so far, including their empty slots. */
   #slotCount = 0;
 
   constructor(lua: Lua, budget: Budget, L: LuaState, settings: CjsonSettings) {

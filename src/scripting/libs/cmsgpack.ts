@@ -38,7 +38,7 @@ class Packer {
   readonly #lua: Lua;
   readonly #budget: Budget;
   readonly #out = new ByteWriter();
-  /** Of the tables that were packed, with the empty ones. */
+  /** The slots of the tables so far, including their empty slots. */
   #slotCount = 0;
 
   constructor(lua: Lua, budget: Budget) {
