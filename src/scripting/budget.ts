@@ -44,6 +44,7 @@ const EAGER_SHARE = 0.4;
 /** Growth since the last complete collection that starts the next one. */
 const EAGER_GROWTH = 1.2;
 const KIB = 1024;
+const CALLBACKS = 'a coroutine, a metamethod, or a callback of table.sort or string.gsub';
 
 export interface BudgetLimits {
   readonly timeLimitMs: number;
@@ -97,6 +98,7 @@ export class Budget {
   #ownLimit: TimeLimit | null = null;
   #checkedAtMs = 0;
   #work = 0;
+  #commandCount = 0;
   /** See `onReturn`. */
   #onReturn: ((L: LuaState) => void) | null = null;
   /** Memory in KiB at which the next complete collection starts. */
@@ -129,6 +131,7 @@ export class Budget {
     this.#instructions = 0;
     this.#startedAtMs = -1;
     this.#work = 0;
+    this.#commandCount = 0;
   }
 
   /** The run continues after a pause, which does not count as its work. */
@@ -218,18 +221,25 @@ export class Budget {
     this.#instructions += this.#work;
     this.#work = 0;
     this.checkLimits(L);
-    return this.#pauseSoonIfDue(L);
-  }
-
-  /** As `charge`, for a command. Its cost is unknown, so the script may pause after each one, as EXEC does. */
-  chargeCommand(L: LuaState): void {
-    if (!this.charge(L, COMMAND_UNITS)) this.#pauseSoonIfDue(L);
-  }
-
-  #pauseSoonIfDue(L: LuaState): boolean {
     const isPauseDue = this.#isPauseDue?.() === true;
-    if (isPauseDue) this.#arm(L, INTERVAL_MIN);
+    if (isPauseDue && L === this.#threads.current) this.#arm(L, INTERVAL_MIN);
     return isPauseDue;
+  }
+
+  /** Counts a command, and returns true if the script must pause first. The one before may have taken any time. */
+  mustPauseBeforeCommand(L: LuaState, mayPause: boolean): boolean {
+    this.charge(L, COMMAND_UNITS);
+    const isFirst = this.#commandCount++ === 0;
+    // The first command asks too, because that starts the slice.
+    if (this.#isPauseDue?.() !== true || isFirst) return false;
+    if (!mayPause) this.#postponePause(L, CALLBACKS);
+    return mayPause;
+  }
+
+  /** Each thread has its own hook. It is set only if the interval has changed, because that restarts its count. */
+  threadChanged(): void {
+    const { current } = this.#threads;
+    if (this.#lua.api.lua_gethookcount(current) !== this.#interval) this.#arm(current, this.#interval);
   }
 
   /** As `charge`, for a call that may take far more than linear time, and cannot pause meanwhile. */
@@ -263,7 +273,7 @@ export class Budget {
 
   #pause(L: LuaState): void {
     if (L === this.#threads.current && this.#lua.mayYield(L)) this.#lua.api.lua_yield(L, 0);
-    else this.#postponePause(L, 'a coroutine, a metamethod, or a callback of table.sort or string.gsub');
+    else this.#postponePause(L, CALLBACKS);
   }
 
   /** Ends the run if the pause has been due for too long. */

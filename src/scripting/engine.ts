@@ -106,7 +106,7 @@ export class LuaEngine {
     this.#wanted = lua.api.malloc(4);
     lua.bytes.write('Sl\0', this.#wanted, 'latin1');
     this.#furnish(options, kind);
-    this.#threads = new ScriptThreads(lua, HANDLER, () => this.#budget.isAborted);
+    this.#threads = new ScriptThreads(lua, HANDLER, this.#budget);
     this.#budget.attach(this.#threads);
   }
 

@@ -58,12 +58,12 @@ export class RedisApi {
     this.#suspended = null;
   }
 
-  /** True if the script has paused within a command. */
+  /** True if the script has paused before or within a command. */
   get isSuspended(): boolean {
     return this.#suspended !== null;
   }
 
-  /** Repeats that command, outside of Lua. False if it is suspended again. Throws what ends the run. */
+  /** Runs that command from its start, outside of Lua. False if it is suspended again. Throws what ends the run. */
   callAgain(): boolean {
     const call = mustExist(this.#suspended, 'a command is suspended');
     try {
@@ -142,10 +142,11 @@ export class RedisApi {
     const argv = new Array<Buffer>(this.#lua.top(L));
     const invalid = this.#readArguments(L, argv);
     if (invalid !== null) return this.#reportFailure(L, argv, invalid) ?? this.#answerError(L, invalid.text, raises);
-    this.#budget.chargeCommand(L);
+    const mayLeave = this.#threads().mayLeave(L);
+    const mustPause = this.#budget.mustPauseBeforeCommand(L, mayLeave);
     let reply: Reply | typeof SUSPENDED;
     try {
-      reply = this.#mustRun().call(argv, this.mode, this.#threads().mayLeave(L));
+      reply = mustPause ? SUSPENDED : this.#mustRun().call(argv, this.mode, mayLeave);
     } catch (error) {
       // The script receives a command's error; any other exception ends the run and goes to its caller.
       if (!(error instanceof ReplyError)) return this.#budget.abort(L, error);

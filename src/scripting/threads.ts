@@ -38,6 +38,12 @@ interface CallUnderWay {
   readonly native: number;
 }
 
+interface RunBudget {
+  /** True if the run was aborted, so that no call may continue. */
+  readonly isAborted: boolean;
+  threadChanged(): void;
+}
+
 export class ScriptThreads {
   /**
    * The thread in which the script begins. Its first value is the error handler; the values above it belong to the run.
@@ -52,16 +58,12 @@ export class ScriptThreads {
   readonly #calls: CallUnderWay[] = [];
   #wanted: WantedCall | null = null;
   #reference = 0;
+  readonly #budget: RunBudget;
 
-  readonly #isAborted: () => boolean;
-
-  /**
-   * `handler`: index of the error handler on the stack of `lua.main`. `isAborted`: true if the run was aborted, so that
-   * no call may continue.
-   */
-  constructor(lua: Lua, handler: number, isAborted: () => boolean) {
+  /** `handler` is the index of the error handler on the stack of `lua.main`. */
+  constructor(lua: Lua, handler: number, budget: RunBudget) {
     this.#lua = lua;
-    this.#isAborted = isAborted;
+    this.#budget = budget;
     this.#handler = handler;
     this.main = this.#begin();
     this.current = this.main;
@@ -91,10 +93,11 @@ export class ScriptThreads {
         this.#wanted = null;
         parameterCount = this.#enter(wanted);
       } else {
-        const call = this.#isAborted() ? undefined : this.#calls.pop();
+        const call = this.#budget.isAborted ? undefined : this.#calls.pop();
         if (call === undefined) return status;
         parameterCount = this.#leave(call, status);
       }
+      this.#budget.threadChanged();
     }
   }
 

@@ -107,6 +107,7 @@ export interface LuaExports {
   lua_yield(L: LuaState, results: number): number;
   lua_xmove(from: LuaState, to: LuaState, count: number): void;
   lua_gc(L: LuaState, what: number, data: number): number;
+  lua_gethookcount(L: LuaState): number;
   lua_sethook(L: LuaState, index: number, mask: number, count: number): number;
   lua_getstack(L: LuaState, level: number, activation: number): number;
   lua_getinfo(L: LuaState, what: number, activation: number): number;

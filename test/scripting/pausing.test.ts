@@ -107,18 +107,40 @@ describe('a script that pauses', () => {
     });
   }
 
-  it('pauses between calls that take long, however few instructions lie between them', async () => {
-    const client = new ScriptClient(await createTestHost());
+  for (const call of ['s:upper()', 'pcall(string.upper, s)']) {
+    it(`pauses between calls that take long, however few instructions lie between them: ${call}`, async () => {
+      const client = new ScriptClient(await createTestHost());
+      client.pauseOften();
+      client.eval(`local s = ARGV[1] for i = 1, 20 do ${call} end`, [], ['x'.repeat(1e6)]);
+      assert.ok(client.pauseCount >= 20, `it paused ${client.pauseCount} times`);
+    });
+  }
+
+  for (const call of ["redis.call('incr', 'k')", "pcall(redis.call, 'incr', 'k')"]) {
+    it(`pauses between commands, because each may take long: ${call}`, async () => {
+      const client = new ScriptClient(await createTestHost());
+      const seen: string[] = [];
+      client.pauseOften();
+      client.onPause = () => seen.push(String(client.view.find(0, 'k')?.value));
+      client.eval(`for i = 1, 5 do ${call} end`);
+      assert.deepEqual([seen, String(client.view.find(0, 'k')?.value)], [[...'1234'], '5']);
+    });
+  }
+
+  it('ends early if a native function calls commands, between which it cannot pause', async () => {
+    const clock = new SteppingClock();
+    clock.stepMs = 1;
+    const client = new ScriptClient(await createTestHost({ timeLimitMs: 5_000, unpausedMsMax: 50 }, clock));
     client.pauseOften();
-    client.eval("local s = ('x'):rep(1e6) for i = 1, 20 do s:upper() end");
-    assert.ok(client.pauseCount >= 20, `it paused ${client.pauseCount} times`);
+    const reply = client.eval("(('incr k '):rep(100)):gsub('(%S+) (%S+)', redis.call)");
+    assert.match(encode(reply), /^-ERR script ran for more than 50 milliseconds within a coroutine/);
   });
 
-  it('pauses between commands, because each may take long', async () => {
-    const client = new ScriptClient(await createTestHost());
+  it('counts the instructions of a coroutine correctly after a call that took long', async () => {
+    const client = new ScriptClient(await createTestHost({ instructionsMax: 2_000_000 }));
     client.pauseOften();
-    client.eval("for i = 1, 20 do redis.pcall('get', 'k') end");
-    assert.ok(client.pauseCount >= 19, `it paused ${client.pauseCount} times`);
+    const script = "return coroutine.wrap(function() ('x'):rep(1e6) for i = 1, 1e5 do end return 1 end)()";
+    assert.equal(encode(client.eval(script)), ':1\r\n');
   });
 
   it('may take longer for one pass over a long string', async () => {
