@@ -220,7 +220,7 @@ export class Budget {
     if (this.#work < WORK_PER_CHECK) return false;
     this.#instructions += this.#work;
     this.#work = 0;
-    this.checkLimits(L);
+    this.#checkLimits(L);
     const isPauseDue = this.#isPauseDue?.() === true;
     if (isPauseDue && L === this.#threads.current) this.#arm(L, INTERVAL_MIN);
     return isPauseDue;
@@ -236,10 +236,13 @@ export class Budget {
     return mayPause;
   }
 
-  /** Each thread has its own hook. It is set only if the interval has changed, because that restarts its count. */
   threadChanged(): void {
-    const { current } = this.#threads;
-    if (this.#lua.api.lua_gethookcount(current) !== this.#interval) this.#arm(current, this.#interval);
+    this.#useInterval(this.#threads.current);
+  }
+
+  /** Each thread has its own hook. It is set only if it has another interval, because that restarts its count. */
+  #useInterval(L: LuaState): void {
+    if (this.#lua.api.lua_gethookcount(L) !== this.#interval) this.#arm(L, this.#interval);
   }
 
   /** As `charge`, for a call that may take far more than linear time, and cannot pause meanwhile. */
@@ -265,9 +268,8 @@ export class Budget {
 
   #check(L: LuaState): void {
     if (this.#outcome !== null) this.continueAbort(L);
-    this.#instructions += this.#interval;
-    this.checkLimits(L);
-    this.#collectEagerly(L);
+    this.#instructions += this.#lua.api.lua_gethookcount(L);
+    this.checkLimitsAndHeap(L);
     if (this.#isPauseDue?.() === true) this.#pause(L);
   }
 
@@ -285,8 +287,14 @@ export class Budget {
     this.#spoil(L, failure(`ran for more than ${unpausedMsMax} milliseconds within ${place}, where it cannot pause,`));
   }
 
+  /** It may collect garbage, so each value that the caller still needs must be on a stack. */
+  checkLimitsAndHeap(L: LuaState): void {
+    this.#checkLimits(L);
+    this.#collectEagerly(L);
+  }
+
   /** Ends the run if it was killed, or has exceeded its instructions or its time. */
-  checkLimits(L: LuaState): void {
+  #checkLimits(L: LuaState): void {
     if (this.#isKilled?.() === true) this.#spoil(L, new ReplyError(this.#killedIn(L)));
     const { instructionsMax } = this.#limits;
     if (this.#instructions > instructionsMax)
@@ -311,7 +319,7 @@ export class Budget {
     const interval = this.#interval;
     if (tookMs > INTERVAL_MS_MAX) this.#interval = Math.max(INTERVAL_MIN, Math.floor(interval / 8));
     else if (tookMs * 4 < INTERVAL_MS_MAX) this.#interval = Math.min(this.#limits.instructionsPerCheck, interval * 2);
-    if (this.#interval !== interval) this.#arm(L, this.#interval);
+    this.#useInterval(L);
   }
 
   #collectEagerly(L: LuaState): void {

@@ -81,7 +81,7 @@ export class RedisApi {
     assert(reply !== SUSPENDED, 'a script continues once its command has a reply');
     this.#suspended = null;
     // The script may spend all its time waiting, and execute too few instructions for a check.
-    this.#budget.checkLimits(L);
+    this.#budget.checkLimitsAndHeap(L);
     return this.#answer(L, argv, reply, raises);
   }
 

@@ -136,11 +136,23 @@ describe('a script that pauses', () => {
     assert.match(encode(reply), /^-ERR script ran for more than 50 milliseconds within a coroutine/);
   });
 
-  it('counts the instructions of a coroutine correctly after a call that took long', async () => {
-    const client = new ScriptClient(await createTestHost({ instructionsMax: 2_000_000 }));
+  for (const script of [
+    "coroutine.wrap(function() ('x'):rep(1e6) for i = 1, 1e5 do end end)()",
+    "('x'):rep(1e6) coroutine.wrap(function() for i = 1, 1e5 do end end)() for i = 1, 1e5 do end",
+  ]) {
+    it(`counts the instructions of each thread correctly after a call that took long: ${script}`, async () => {
+      const client = new ScriptClient(await createTestHost({ instructionsMax: 2_000_000 }));
+      client.pauseOften();
+      assert.equal(encode(client.eval(`${script} return 1`)), ':1\r\n');
+    });
+  }
+
+  it('collects its garbage although few instructions lie between its pauses', async () => {
+    const client = new ScriptClient(await createTestHost());
     client.pauseOften();
-    const script = "return coroutine.wrap(function() ('x'):rep(1e6) for i = 1, 1e5 do end return 1 end)()";
-    assert.equal(encode(client.eval(script)), ':1\r\n');
+    const kept = "local kept = {} for i = 1, 40 do kept[i] = ('x'):rep(1e6) .. i end";
+    const loop = "for i = 1, 100 do redis.call('ping') local s = kept[1] .. i end";
+    assert.equal(encode(client.eval(`${kept} ${loop} return 1`)), ':1\r\n');
   });
 
   it('may take longer for one pass over a long string', async () => {

@@ -35,7 +35,7 @@ describe('a repeated value in a script', () => {
     });
   }
 
-  it('aborts a script whose reply is too large, wherever it runs', () => {
+  it('aborts a script whose reply is too large, without the help of a leader', () => {
     const script = `redis.call('set', 'k', 'v') ${STRINGS} for i=1,1e3 do t[i] = s end return t`;
     assert.match(client.eval(script).text, /^ERR the answer would take more than/);
     assert.equal(client.view.find(0, 'k'), undefined);

@@ -13,7 +13,14 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Clock } from '../../base/platform.ts';
-import { CROSS_CLASS, DB_OUT_OF_RANGE, NOT_AN_INTEGER, tryAgain, wrongArity } from '../../resp/errors.ts';
+import {
+  answerTooLarge,
+  CROSS_CLASS,
+  DB_OUT_OF_RANGE,
+  NOT_AN_INTEGER,
+  tryAgain,
+  wrongArity,
+} from '../../resp/errors.ts';
 import { bulkBytes, ErrorReply, OK, PONG, type Reply, ReplyError } from '../../resp/reply.ts';
 import { PAUSED, type PausedScript, type ScriptHost } from '../../scripting/host.ts';
 import type { Library } from '../../scripting/library.ts';
@@ -27,7 +34,7 @@ import {
 } from '../../scripting/script-run.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
-import { mustFitAnswer } from '../framework/answer-size.ts';
+import { ANSWER_BYTES_MAX } from '../framework/answer-size.ts';
 import { Args } from '../framework/args.ts';
 import { CHECKED_FROM_BYTES, wireBytesOf } from '../framework/request-size.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
@@ -194,7 +201,8 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     let outcome: Reply | typeof PAUSED = null;
     try {
       outcome = step();
-      if (outcome !== PAUSED) mustFitAnswer(this.#view(), bulkBytes(outcome));
+      if (outcome !== PAUSED && bulkBytes(outcome) > ANSWER_BYTES_MAX)
+        this.#view().abort(answerTooLarge(ANSWER_BYTES_MAX));
       const reads = outcome === PAUSED ? null : (this.#readKeys?.reads ?? null);
       if (reads !== null) this.#view().publish(reads);
       // Other scripts run during a pause: what this one has called is counted now.
