@@ -175,6 +175,11 @@ export const remoteCollectionTooLarge = (bytesMax: number): ErrorReply =>
     `ERR a request may use large collections of several partitions that take ${bytesMax} bytes of memory; ` +
       'nothing was applied. Give its keys the same hash tag',
   );
+export const heldWritesTooLarge = (bytesMax: number): ErrorReply =>
+  error(
+    `ERR the writes of a request over several partitions may take ${bytesMax} bytes of memory, ` +
+      'including those that it overwrites; nothing was applied',
+  );
 export const changesTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR a request may change one key of any length, or several that take ${bytesMax} bytes; nothing was applied`);
 export const answerTooLarge = (bytesMax: number): ErrorReply =>

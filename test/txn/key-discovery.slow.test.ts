@@ -17,6 +17,7 @@ import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { Evaluator } from '../../src/txn/evaluation/evaluator.ts';
 import { TransactionView } from '../../src/txn/evaluation/transaction-view.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
+import { WRITTEN_BYTES_MAX } from '../../src/txn/limits.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions, shown } from './partitions.ts';
 
@@ -421,5 +422,35 @@ describe('a script that discovers contended keys', () => {
       await world.run(['EVAL', `redis.call('INCR', KEYS[1]) return redis.call('SET', '2set', 'x')`, '1', '1a']),
       '+OK',
     );
+  });
+});
+
+describe('a script that keeps writing to several partitions', () => {
+  async function run(body: string): Promise<[reply: string, stored: string]> {
+    const world = await createWorld();
+    world.readBytesMax = WRITTEN_BYTES_MAX;
+    const reply = await world.run(['EVAL', `redis.call('SET', KEYS[2], 'v') ${body} return 1`, '2', '1a', '2b']);
+    await world.settle();
+    world.twoPhase.decisions.forgetSettled();
+    await world.settle();
+    assert.deepEqual(world.leftovers, []);
+    return [reply, await world.ask('GET', '2b')];
+  }
+
+  // Each would succeed if only the final changes counted.
+  for (const [what, body] of Object.entries({
+    'long values': "local s = ('x'):rep(1e6) for i = 1, 100 do redis.call('SET', KEYS[1], s) end",
+    'equal short values': "local s = ('x'):rep(1e4) for i = 1, 1e4 do redis.call('SET', KEYS[1], s) end",
+    'small changes': "for i = 1, 5e5 do redis.call('INCR', KEYS[1]) end",
+  })) {
+    it(`ends before its undo log outgrows the memory: ${what}`, async () => {
+      const [reply, stored] = await run(body);
+      assert.deepEqual([/^-ERR the writes of a request over several/.test(reply), stored], [true, '$-1']);
+    });
+  }
+
+  it('counts only the changed pages of a long string', async () => {
+    const body = "for i = 1, 200 do redis.call('SETBIT', KEYS[1], 8e6 - i, 1) redis.call('EXPIRE', KEYS[1], 99) end";
+    assert.deepEqual(await run(body), [':1', '$1 v']);
   });
 });

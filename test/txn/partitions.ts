@@ -105,7 +105,7 @@ export class Partitions implements TransactionHost {
   readonly node = 7;
   readonly bootEpoch = 3;
   readonly commandTimeoutMs = 5_000;
-  readonly readBytesMax = READ_BYTES_MAX;
+  readBytesMax = READ_BYTES_MAX;
   distances = { nearestMs: 0, baseLatencyMs: 0 };
   copiedBytesMax = FETCHED_ELEMENT_BYTES_MAX;
   readonly random = new SeededRandom(1);

@@ -10,13 +10,15 @@ import { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet } from '../../partition/evaluate/overlay/write-set.ts';
 import { slotToAsk } from '../../partition/records/scanner.ts';
 import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
-import { fail, TIMESTAMP_NOT_OVER, tryAgain } from '../../resp/errors.ts';
+import { fail, heldWritesTooLarge, TIMESTAMP_NOT_OVER, tryAgain } from '../../resp/errors.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
 import type { Request, TransactionHost } from '../host.ts';
+import { WRITTEN_BYTES_MAX } from '../limits.ts';
 import { FetchedKeys } from './fetched-keys.ts';
 import { FilledKeys } from './filled-keys.ts';
+import { HeldWrites } from './held-writes.ts';
 import { LeaderNeeded, ScopeNeeded } from './needs.ts';
 import { RemoteCalls } from './remote-calls.ts';
 import { writeOf } from './write-encoding.ts';
@@ -37,10 +39,14 @@ export class TransactionView extends Overlay<FetchedKeys> {
   readonly #order: TransactionHost['order'];
   /** Null unless the request is combined. */
   #filled: FilledKeys | null = null;
+  readonly #heldBytesMax: number;
+  #held = new HeldWrites(this.writes);
 
   constructor(node: TransactionHost, source = new FetchedKeys(node), writes?: WriteSet) {
     super(source, writes);
     this.#order = node.order;
+    // Changes that are overwritten later do not count at the commit, so a run may hold as much as it may read.
+    this.#heldBytesMax = Math.max(WRITTEN_BYTES_MAX, node.readBytesMax);
     this.remote = new RemoteCalls(source, this.writes, node.partitions);
   }
 
@@ -52,11 +58,13 @@ export class TransactionView extends Overlay<FetchedKeys> {
   /** The request is evaluated from its start. */
   beginRequest({ transaction, isCombined = false }: Pick<Request, 'transaction' | 'isCombined'>): void {
     this.chosenRevision = undefined;
+    this.#held = new HeldWrites(this.writes);
     this.remote.begin(transaction?.calls ?? []);
     this.#filled = isCombined ? new FilledKeys(this.writes, this.source) : null;
   }
 
   override run(command: Runnable, args: Args): Reply {
+    if (this.#held.bytesSoFar() > this.#heldBytesMax) this.abort(heldWritesTooLarge(this.#heldBytesMax));
     const { argv, database } = args;
     let hasRun = true;
     try {

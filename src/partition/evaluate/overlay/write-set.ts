@@ -2,7 +2,9 @@
 import { mustExist } from '../../../base/assert.ts';
 import { blobSize, type ValueBlob } from '../../../values/blob.ts';
 import type { LargeCollection } from '../../../values/collections/large.ts';
-import type { Namespace } from '../../../values/value.ts';
+import { valueBytes } from '../../../values/memory.ts';
+import { PagedString } from '../../../values/string.ts';
+import type { Namespace, Value } from '../../../values/value.ts';
 import { KeyMap } from '../../records/key-map.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 
@@ -48,6 +50,8 @@ type Change =
 export class WriteSet {
   /** Bytes of all objects written, including those that were replaced or rolled back since. */
   bytes = 0;
+  /** The part of `bytes` that shares its memory with the key's previous change. */
+  sharedBytes = 0;
   /** Is told of each key that gets a value. */
   onSet: ((name: KeyName) => void) | null = null;
   #entries = new KeyMap<Entry>();
@@ -63,6 +67,10 @@ export class WriteSet {
 
   get keyCount(): number {
     return this.#changed.length;
+  }
+
+  get logLength(): number {
+    return this.#log.length;
   }
 
   /** The changed keys, in the order of their first change. */
@@ -87,8 +95,9 @@ export class WriteSet {
   }
 
   set(namespace: Namespace, key: string, written: Written): void {
-    this.#replace(namespace, key, written);
+    const before = this.#replace(namespace, key, written);
     this.bytes += sizeOf(written);
+    this.sharedBytes += bytesInCommon(before?.object?.value, written.object?.value);
   }
 
   /** As `set`, for a change that includes the earlier changes of the key: only its growth counts. */
@@ -165,6 +174,14 @@ export class WriteSet {
 function sizeOf({ object, elements }: Written): number {
   if (elements === null) return object === null ? 0 : blobSize(object);
   return elementsSize(elements);
+}
+
+function bytesInCommon(before: Value | undefined, value: Value | undefined): number {
+  // Short strings are equal without being shared.
+  if (typeof value === 'object' && before === value) return valueBytes(value);
+  if (!(before instanceof PagedString && value instanceof PagedString)) return 0;
+  const shared = value.heldPages.filter((page, at) => page === before.heldPages[at]);
+  return Math.floor((valueBytes(value) * shared.length) / value.heldPages.length);
 }
 
 export function elementsSize(elements: Iterable<readonly [string, string | undefined]>): number {
