@@ -5,8 +5,8 @@
  * A running script cannot be stopped from outside. So Lua calls `hook` after a certain number of instructions, and
  * library functions that may do much work at once call `charge`.
  *
- * If a pause is due, the hook leaves the script's thread (threads.ts). Where that is impossible, the script may
- * continue for `unpausedMsMax`, and the node does nothing else meanwhile.
+ * If a pause is due, the hook or the next command leaves the script's thread (threads.ts). Where that is impossible,
+ * the script may continue for `unpausedMsMax`, and the node does nothing else meanwhile.
  *
  * A script's own pcall must not catch an abort. So the outcome is stored here, an error is raised, and from then on the
  * hook fires at every instruction and raises the error again. redis.call, pcall and every guard check for it too. So
