@@ -84,6 +84,19 @@ describe('an overlay', () => {
     assert.deepEqual(view.writes.at(0, 'hash')?.elements, new Map([['f1', 'kept']]));
   });
 
+  it('does not copy the changed elements for a new TTL, and still rolls them back', () => {
+    const view = overlayOn({ hash: largeHash() });
+    const hash = view.setElement(0, 'hash', 'f1', 'kept');
+    const { elements } = view.writes.at(0, 'hash');
+    const savepoint = view.savepoint();
+    view.put(0, 'hash', hash, 9_000);
+    assert.equal(view.writes.at(0, 'hash').elements, elements);
+    for (const name of ['f1', 'f2']) view.setElement(0, 'hash', name, 'undone');
+    view.rollback(savepoint);
+    const { object, elements: left } = view.writes.at(0, 'hash');
+    assert.deepEqual([object.expiresAtMs, left], [0, new Map([['f1', 'kept']])]);
+  });
+
   it('knows the stored payload of an element, however often the element has changed', () => {
     const view = overlayOn({ hash: largeHash() });
     view.savepoint();

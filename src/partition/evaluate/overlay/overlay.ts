@@ -370,15 +370,15 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return value;
   }
 
-  /** A copy of `Written.elements` if the value is the collection that the key's partition stores; otherwise null. */
+  /** `Written.elements` for a new change: null unless the value is the collection that the key's partition stores. */
   #changedElements(namespace: Namespace, key: string, value: Value): Written['elements'] {
     if (!(value instanceof LargeCollection)) return null;
     const written = this.writes.at(namespace, key);
     if (written?.elements === null) return null;
+    // A copy for each EXPIRE would take quadratic time and memory. A rollback restores the shared map.
+    if (value === written?.object?.value) return written.elements;
     const isStored =
-      value === written?.object?.value ||
-      this.#partials?.isAt({ namespace, key }, value) === true ||
-      this.source.holds({ namespace, key }, value);
+      this.#partials?.isAt({ namespace, key }, value) === true || this.source.holds({ namespace, key }, value);
     return isStored ? new Map(written?.elements) : null;
   }
 

@@ -15,7 +15,7 @@ export interface Written {
   readonly forgetsPast: boolean;
   /**
    * The new payloads of the changed elements, if the key keeps the large collection that its partition stores. Null:
-   * the object has all that the key holds.
+   * the object has all that the key holds. Later changes of the same value alter the map, so a holder must copy it.
    */
   readonly elements: Map<string, string | undefined> | null;
 }
@@ -103,6 +103,8 @@ export class WriteSet {
   /** As `set`, for a change that includes the earlier changes of the key: only its growth counts. */
   extend({ namespace, key }: KeyName, written: Written): void {
     const before = this.#replace(namespace, key, written);
+    // A shared map has not grown, and measuring it takes linear time.
+    if (written.elements !== null && written.elements === before?.elements) return;
     this.bytes += Math.max(0, sizeOf(written) - (before === null ? 0 : sizeOf(before)));
   }
 
