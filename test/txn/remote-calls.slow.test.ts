@@ -200,6 +200,64 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 8}`);
   });
 
+  it('copies a list from which a script keeps moving elements to another partition', async () => {
+    await addScripts();
+    const world = await withLarge();
+    await world.ask('RPUSH', '3list', ...names('o'));
+    const script = "for i = 1, 150 do redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'RIGHT') end return 1";
+    assert.equal(await world.run(['EVAL', script, '2', '2list', '3list']), ':1');
+    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, CALLS_BEFORE_SHORT_COPY);
+    assert.deepEqual(
+      world.lines.filter((line) => line.includes('COPY')),
+      ['2 COPY list from 0'],
+    );
+    const shown = (items) => `*${items.length} ${items.map((item) => `$${item.length} ${item}`).join(' ')}`;
+    assert.equal(await world.ask('LRANGE', '2list', '0', '-1'), shown(names('e').slice(150)));
+    assert.equal(await world.ask('LRANGE', '3list', '0', '-1'), shown([...names('o'), ...names('e').slice(0, 150)]));
+  });
+
+  it('copies both sets between which it keeps moving members, in EXEC and in a script', async () => {
+    await addScripts();
+    const members = names('x').slice(0, 60);
+    const script = "for _, member in ipairs(ARGV) do redis.call('SMOVE', KEYS[1], KEYS[2], member) end";
+    // The first call makes the sets reach their limit at different commands.
+    const first = ['SRANDMEMBER', '3set'];
+    for (const calls of [
+      members.map((member) => ['SMOVE', '2set', '3set', member]),
+      [['EVAL', script, '2', '2set', '3set', ...members]],
+    ]) {
+      const world = await withLarge();
+      await world.ask('SADD', '2set', ...members);
+      await world.run(first, ...calls);
+      assert.equal(world.lines.filter((line) => line.includes('CALL')).length, 2 * CALLS_BEFORE_SHORT_COPY);
+      for (const [key, reply, count] of [
+        ['2set', ' :0', MANY],
+        ['3set', ' :1', MANY + 60],
+      ]) {
+        assert.equal(await world.ask('SMISMEMBER', key, ...members), `*60${reply.repeat(60)}`);
+        assert.equal(await world.ask('SCARD', key), `:${count}`);
+      }
+    }
+  });
+
+  it('copies streams from which it keeps reading, but not for one read of many', async () => {
+    const world = await Partitions.create();
+    const streams = Array.from({ length: 2 * CALLS_BEFORE_SHORT_COPY }, (_, i) => `${2 + (i % 2)}s${i}`);
+    for (const key of streams) {
+      for (let id = 1; id <= 50; id++) await world.ask('XADD', key, `${id}-0`, 'a', 'x'.repeat(100));
+      await world.settled(world.submit(world.groupOf(key), ['XGROUP', 'CREATE', key, 'g', '0']));
+    }
+    const read = (keys) => ['XREADGROUP', 'GROUP', 'g', 'me', 'COUNT', '1', 'STREAMS', ...keys, ...keys.map(() => '>')];
+    const countOf = (word) => world.lines.filter((line) => line.includes(word)).length;
+    await world.run(read(streams), read(streams));
+    assert.equal(countOf('COPY'), 0);
+    world.lines.length = 0;
+    const reply = await world.run(...Array(40).fill(read(streams.slice(0, 2))));
+    const ids = Array.from({ length: 80 }, (_, i) => `${3 + Math.floor(i / 2)}-0`);
+    assert.deepEqual([reply.match(/\d+-0/g), countOf('CALL'), countOf('COPY')], [ids, 2 * CALLS_BEFORE_SHORT_COPY, 2]);
+    assert.match(await world.ask('XPENDING', streams[0], 'g'), /^\*4 :42 /);
+  });
+
   it('moves elements between two large collections', async () => {
     const world = await withLarge();
     await world.ask('RPUSH', '3list', ...names('o'));

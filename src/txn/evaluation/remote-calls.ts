@@ -30,6 +30,7 @@ import { headOf, isHead } from '../../partition/evaluate/overlay/heads.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet, Written } from '../../partition/evaluate/overlay/write-set.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../../partition/limits.ts';
+import { KeyMap } from '../../partition/records/key-map.ts';
 import { KEY_WRITES, type SentCall } from '../../partition/records/transaction-messages.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { ErrorReply, type Protocol, type Reply, ReplyError } from '../../resp/reply.ts';
@@ -98,6 +99,8 @@ export class RemoteCalls {
   readonly #answers: Answered[] = [];
   /** The changes that answers have brought. Nothing alters them. */
   readonly #answeredChanges = new WeakSet<Written>();
+  /** The number of remote requests for each key, including those whose answers a restart has dropped. */
+  #callCounts = new KeyMap<number>();
   /** Number of answers that this evaluation has used. */
   position = 0;
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
@@ -135,11 +138,16 @@ export class RemoteCalls {
 
   #prefersCopy(names: readonly KeyName[]): boolean {
     const requestCount = this.#answers[this.position - 1]?.requestCount ?? 0;
-    return requestCount >= (this.isShort(names) ? CALLS_BEFORE_SHORT_COPY : CALLS_BEFORE_LONG_COPY);
+    return requestCount >= this.#callsBeforeCopy(names);
+  }
+
+  #callsBeforeCopy(names: readonly KeyName[]): number {
+    return this.isShort(names) ? CALLS_BEFORE_SHORT_COPY : CALLS_BEFORE_LONG_COPY;
   }
 
   /** The answers so far are not needed again. */
   forget(): void {
+    if (this.#answers.length > 0) this.#callCounts = new KeyMap();
     this.#answers.length = 0;
   }
 
@@ -151,6 +159,8 @@ export class RemoteCalls {
       const changed = elements === undefined ? null : new Map(elements);
       return { namespace, key, written: { object, elements: changed, forgetsPast: before?.forgetsPast === true } };
     });
+    for (const { namespace, key } of names)
+      this.#callCounts.set(namespace, key, (this.#callCounts.get(namespace, key) ?? 0) + 1);
     for (const change of changes) this.#answeredChanges.add(change.written);
     // An error reply undoes the changes made since the previous command.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
@@ -348,8 +358,16 @@ export class RemoteCalls {
   #runAt(sent: SentCall, view: Overlay): Reply {
     const command = commandOf(sent);
     const names = this.#elementKeys(command, sent);
-    if (names.length > 0) return this.#send(sent, names, { view, at: -1 });
-    return command.run(view, new Args().reset(sent.argv, sent.database));
+    const runLocally = (): Reply => command.run(view, new Args().reset(sent.argv, sent.database));
+    const [name] = names;
+    if (name === undefined) return runLocally();
+    // Only the calls for this key count, because one command may ask for many keys in one round trip.
+    const callCount = this.#callCounts.get(name.namespace, name.key) ?? 0;
+    if (callCount < this.#callsBeforeCopy(names)) return this.#send(sent, names, { view, at: -1 });
+    // After a restart, the earlier calls still take their answers.
+    this.#readWritten(names);
+    const answered = this.#replay(sent, view);
+    return answered === undefined ? runLocally() : answered;
   }
 
   /** The head of the large collection that the key's partition stores. */
