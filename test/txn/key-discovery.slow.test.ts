@@ -292,6 +292,24 @@ describe('a script whose keys each depend on the one before', () => {
     assert.equal(hasChanged, false);
   });
 
+  it('gets an error once many restarts have taken two minutes, but not after a few slow ones', async () => {
+    const world = await createWorld();
+    const evaluate = async (count: number): Promise<string> => {
+      const view = new TransactionView(world);
+      view.source.heard(1, 1);
+      const supply = ({ names }): void => {
+        world.nowMs += 4 * world.commandTimeoutMs;
+        for (const name of names) view.source.add(name, { version: 1, object: null });
+      };
+      const hooks = { begin: () => view.begin(2), isWanted: () => true, supply, mustRestart: true };
+      const script = `for i = 1, ${count} do redis.call('EXISTS', i) end return 1`;
+      const request = world.request({ calls: [['EVAL', script, '0']] });
+      return shown((await new Evaluator(request, view, world, hooks).run()).reply);
+    };
+    assert.equal(await evaluate(16), ':1');
+    assert.match(await evaluate(17), /^-ERR a request over several partitions may restart for \d+ ms/);
+  });
+
   it('runs at a point in time', async () => {
     const world = await withChain(1_100);
     assert.equal(await runInPast(world, ['EVAL_RO', `${FOLLOW} return n`, '0']), ':1100');

@@ -17,11 +17,11 @@ import { type Steps, takeSteps, Unfinished } from '../../commands/framework/step
 import { type Fetching, NotResident } from '../../commands/framework/view.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { discoveredKeysTooLarge, tooManyRestarts } from '../../resp/errors.ts';
+import { discoveredKeysTooLarge, restartsTooSlow, tooManyRestarts } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { TransactionHost } from '../host.ts';
 import { KeySet } from '../keys.ts';
-import { RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from '../limits.ts';
+import { DISCOVERY_TIMEOUTS_MAX, RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from '../limits.ts';
 import { endOf, type Evaluated, type Evaluation, runOverTicks, runRequest } from './evaluate.ts';
 import { fetchedBytes, type KnownKeys } from './fetched-keys.ts';
 import { Missing, NotFetched } from './needs.ts';
@@ -38,7 +38,7 @@ export interface EvaluatorHooks {
   readonly mustRestart?: boolean;
 }
 
-export type Node = Pick<TransactionHost, 'clock' | 'log' | 'timers' | 'readBytesMax'>;
+export type Node = Pick<TransactionHost, 'clock' | 'log' | 'timers' | 'readBytesMax' | 'commandTimeoutMs'>;
 
 export class Evaluator implements Fetching {
   readonly isSpeculative = false;
@@ -51,6 +51,7 @@ export class Evaluator implements Fetching {
   readonly #node: Node;
   readonly #hooks: EvaluatorHooks;
   #runCount = 0;
+  #firstRunMs = 0;
   #maySuspend = false;
   /** The state of the view, and the monotonic time in ms, at the start of the present run. */
   #start: { readonly savepoint: ReturnType<Overlay['savepoint']>; readonly ms: number } | null = null;
@@ -154,15 +155,21 @@ export class Evaluator implements Fetching {
     return this.#hooks.isWanted();
   };
 
-  /** Starts a run. Returns the error if there were too many. */
+  /** Starts a run. Returns the error if there were too many, or if many have taken too long. */
   #begin(): ErrorReply | null {
     this.#hooks.begin();
-    this.#start = { savepoint: this.#view.savepoint(), ms: this.#node.clock.monotonicMs() };
+    const nowMs = this.#node.clock.monotonicMs();
+    this.#start = { savepoint: this.#view.savepoint(), ms: nowMs };
+    if (this.#runCount === 0) this.#firstRunMs = nowMs;
     this.#transaction?.beginRequest(this.#request);
     this.#view.fetching = this;
     this.#work = 0;
     this.#repetitions = 0;
     this.#maySuspend ||= this.#runCount >= RESTARTS_BEFORE_SUSPENSION;
+    // A few restarts may follow slow copies of long collections, which make progress.
+    const limitMs = DISCOVERY_TIMEOUTS_MAX * this.#node.commandTimeoutMs;
+    if (this.#runCount > RESTARTS_BEFORE_SUSPENSION && nowMs - this.#firstRunMs > limitMs)
+      return restartsTooSlow(limitMs);
     return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : null;
   }
 
