@@ -265,10 +265,11 @@ function readTimeout(args: Args): number {
 /** Entries after these ids are wanted. A request that has waited keeps those that it began with. */
 function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
   const { remembered } = view;
-  if (remembered !== '') return sources.map((_, i) => remembered.slice(i * ID_BYTES, (i + 1) * ID_BYTES));
-  return sources.map((source) => {
-    const stream = findStream(view, source);
-    if (source.id === '$') return lastIdAtFirst(view, stream);
+  return sources.map((source, i) => {
+    const stream = remembered === '' ? findStream(view, source) : undefined;
+    // Only `$` needs what was remembered. The pieces of `perKey` see it too, but their streams have other positions.
+    if (source.id === '$')
+      return remembered === '' ? lastIdAtFirst(view, stream) : remembered.slice(i * ID_BYTES, (i + 1) * ID_BYTES);
     // Any entry ends the wait of `+`.
     if (source.id === '+') return ID_MIN;
     return source.id === '>' ? fail(NEW_WITHOUT_GROUP) : exactId(source.id);
