@@ -31,7 +31,10 @@ export const DEADLOCK_CHECK_TIMEOUTS = 0.05;
 export const LOCK_STEP_TIMEOUTS = 0.25;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
-/** Restarts of an evaluation after which a script that lacks a key is suspended instead (evaluator.ts). */
+/**
+ * Restarts of an evaluation after which a script that lacks a key is suspended instead. Further ones also have a time
+ * limit (evaluator.ts).
+ */
 export const RESTARTS_BEFORE_SUSPENSION = 16;
 /** Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. */
 export const RESTARTS_MAX = 1_000;
@@ -39,7 +42,7 @@ export const RESTARTS_MAX = 1_000;
 export const PREPARE_MARGIN_MS = 4;
 /**
  * The time in which a request discovers keys does not count against its deadline, up to this age of the request, in
- * command timeouts.
+ * command timeouts. An evaluation may keep restarting for as long.
  */
 export const DISCOVERY_TIMEOUTS_MAX = 24;
 /**

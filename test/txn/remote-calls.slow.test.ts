@@ -16,6 +16,7 @@ import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
 import { method } from '../simulation/planted/patch.ts';
+import { RemoteCalls } from '../../src/txn/evaluation/remote-calls.ts';
 import { Reconnaissance } from '../../src/txn/fetch/reconnaissance.ts';
 
 const MANY = 200;
@@ -256,6 +257,19 @@ describe('a transaction with a remote large collection', () => {
     const ids = Array.from({ length: 80 }, (_, i) => `${3 + Math.floor(i / 2)}-0`);
     assert.deepEqual([reply.match(/\d+-0/g), countOf('CALL'), countOf('COPY')], [ids, 2 * CALLS_BEFORE_SHORT_COPY, 2]);
     assert.match(await world.ask('XPENDING', streams[0], 'g'), /^\*4 :42 /);
+    // A copy after the other would restart the evaluation for each stream.
+    let runCount = 0;
+    const restore = method(
+      RemoteCalls.prototype,
+      'begin',
+      (begin) =>
+        function (...args) {
+          runCount++;
+          return begin.apply(this, args);
+        },
+    );
+    await world.run(...Array(CALLS_BEFORE_SHORT_COPY + 1).fill(read(streams.slice(2)))).finally(restore);
+    assert.ok(runCount <= CALLS_BEFORE_SHORT_COPY + 3, `${runCount} runs`);
   });
 
   it('moves elements between two large collections', async () => {
@@ -359,6 +373,23 @@ describe('a transaction with a remote large collection', () => {
       const found = '*1 *2 $2 3s *1 *2 $3 9-0 *2 $1 a $1 b';
       for (const reply of replies) assert.equal(await world.settled(reply), found);
     });
+
+    for (const [what, lastId, key, id] of [
+      ['misses no entry below the id of the first stream', '1-0', '1small', '2-0'],
+      ['returns no old entry above the id of the first stream', '200-0', '2s', '101-0'],
+    ]) {
+      it(`after a wait, ${what}`, async () => {
+        const world = await withStreams();
+        await world.ask('XADD', '2s', '100-0', 'a', 'b');
+        await world.ask('XADD', '1small', lastId, 'a', 'b');
+        const calls = [['XREAD', 'BLOCK', '0', 'STREAMS', '2s', '1small', '$', '$']];
+        const reply = world.coordinator.run(world.request({ calls, deadlineMs: Number.POSITIVE_INFINITY }));
+        await world.settle();
+        await world.ask('XADD', key, id, 'c', 'd');
+        const found = `*1 *2 $${key.length} ${key} *1 *2 $${id.length} ${id} *2 $1 c $1 d`;
+        assert.equal(await world.settled(reply), found);
+      });
+    }
   });
 
   it('fetches the elements of sets that meet others', async () => {

@@ -166,7 +166,7 @@ export class Evaluator implements Fetching {
     this.#work = 0;
     this.#repetitions = 0;
     this.#maySuspend ||= this.#runCount >= RESTARTS_BEFORE_SUSPENSION;
-    // A few restarts may follow slow copies of long collections, which make progress.
+    // The first restarts are exempt, because each may wait for the copy of a long collection.
     const limitMs = DISCOVERY_TIMEOUTS_MAX * this.#node.commandTimeoutMs;
     if (this.#runCount > RESTARTS_BEFORE_SUSPENSION && nowMs - this.#firstRunMs > limitMs)
       return restartsTooSlow(limitMs);

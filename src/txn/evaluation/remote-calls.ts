@@ -100,7 +100,7 @@ export class RemoteCalls {
   /** The changes that answers have brought. Nothing alters them. */
   readonly #answeredChanges = new WeakSet<Written>();
   /** The number of remote requests for each key, including those whose answers a restart has dropped. */
-  #callCounts = new KeyMap<number>();
+  #callCounts: KeyMap<number> | null = null;
   /** Number of answers that this evaluation has used. */
   position = 0;
   /** The commands of EXEC, and the number of those that this evaluation has begun. */
@@ -147,7 +147,7 @@ export class RemoteCalls {
 
   /** The answers so far are not needed again. */
   forget(): void {
-    if (this.#answers.length > 0) this.#callCounts = new KeyMap();
+    this.#callCounts = null;
     this.#answers.length = 0;
   }
 
@@ -159,8 +159,8 @@ export class RemoteCalls {
       const changed = elements === undefined ? null : new Map(elements);
       return { namespace, key, written: { object, elements: changed, forgetsPast: before?.forgetsPast === true } };
     });
-    for (const { namespace, key } of names)
-      this.#callCounts.set(namespace, key, (this.#callCounts.get(namespace, key) ?? 0) + 1);
+    const counts = (this.#callCounts ??= new KeyMap());
+    for (const { namespace, key } of names) counts.set(namespace, key, (counts.get(namespace, key) ?? 0) + 1);
     for (const change of changes) this.#answeredChanges.add(change.written);
     // An error reply undoes the changes made since the previous command.
     const last = replies.findLastIndex(({ reply }) => !(reply instanceof ErrorReply));
@@ -319,23 +319,26 @@ export class RemoteCalls {
 
   /**
    * Splits the command by key, and evaluates each piece in its key's partition. Pieces without an answer are requested
-   * together.
+   * together, and so are copies.
    */
   *#keySteps({ requests, join }: PerKey, name: string, args: Args, view: Overlay): InSteps<Reply> {
     const { argv: all, database } = args;
     const replies: Reply[] = [];
     const remoteRequests: RemoteRequest[] = [];
+    const uncopied: KeyName[] = [];
     for (const argv of requests(view, args)) {
       try {
         replies.push(this.#runAt({ name, argv, database }, view));
       } catch (thrown) {
         if (thrown instanceof NotAnswered) remoteRequests.push(...thrown.remoteRequests);
+        else if (thrown instanceof ElementsNotFetched) uncopied.push(...thrown.names);
         else if (thrown instanceof Unfinished) replies.push(yield* thrown.steps);
         // The answers for earlier keys may contain an error, which takes precedence.
-        else if (remoteRequests.length === 0 || thrown instanceof Error) throw thrown;
+        else if (remoteRequests.length + uncopied.length === 0 || thrown instanceof Error) throw thrown;
       }
     }
     if (remoteRequests.length > 0) throw new NotAnswered(...remoteRequests);
+    if (uncopied.length > 0) throw new ElementsNotFetched(new KeySet(uncopied).names, false);
     return join(view, new Args().reset(all, database), replies);
   }
 
@@ -362,7 +365,7 @@ export class RemoteCalls {
     const [name] = names;
     if (name === undefined) return runLocally();
     // Only the calls for this key count, because one command may ask for many keys in one round trip.
-    const callCount = this.#callCounts.get(name.namespace, name.key) ?? 0;
+    const callCount = this.#callCounts?.get(name.namespace, name.key) ?? 0;
     if (callCount < this.#callsBeforeCopy(names)) return this.#send(sent, names, { view, at: -1 });
     // After a restart, the earlier calls still take their answers.
     this.#readWritten(names);
