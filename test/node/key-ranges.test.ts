@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import * as fc from 'fast-check';
 import { timestampFromMs } from '../../src/base/hlc.ts';
+import { sleep } from '../../src/base/pause.ts';
 import { encode } from '../../src/base/schema.ts';
 import { GroupCalls } from '../../src/cluster/requests/group-calls.ts';
 import { PART_ANSWER, PART_REQUEST } from '../../src/partition/records/key-ranges/range-codec.ts';
@@ -184,6 +185,27 @@ describe('KAHUNA.RANGE', () => {
       assert.deepEqual(keysOf(await range(...ALL)), []);
       await scene.ask(`KAHUNA.ASOF ${page[0]}`);
       assert.deepEqual(await range(...ALL, 'VALUES'), page);
+    });
+  }
+
+  for (const [what, stepCount, expected] of [
+    ['answers although a short search for changes outlasts the command timeout', 100, /"a.*"1"/],
+    ['gives up a search for changes that is long as well as late', 1_000, /TRYAGAIN the index of names/],
+  ]) {
+    it(what, async () => {
+      scene = await Scene.start(HISTORY);
+      await scene.ask(`MSET ${A} 1 ${B} 2 ${C} 3`);
+      const [revision] = await range(...ALL);
+      await scene.ask(`DEL ${A}`);
+      replace(ChangeIndex.prototype, 'read', async (read, { isStopped }) => {
+        for (let step = 0; step < stepCount; step++) {
+          await sleep({ timers: scene.cluster.time }, step === 0 ? 3_000 : 100);
+          if (isStopped()) return false;
+        }
+        return read();
+      });
+      const reply = await scene.client.call('KAHUNA.RANGE', ...ALL, 'VALUES', 'ASOF', String(revision));
+      assert.match(JSON.stringify(reply), expected);
     });
   }
 

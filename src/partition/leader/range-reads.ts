@@ -21,6 +21,7 @@ import { decodeRecordKey, isKeyRecord, namespaceOfRecord } from '../../storage/d
 import { MvccIterator } from '../../storage/data/mvcc-iterator.ts';
 import { readAt } from '../../storage/data/past-records.ts';
 import { openRecord } from '../../storage/data/records.ts';
+import { TimedRead } from '../../storage/data/timed-read.ts';
 import type { DataSnapshot, RecordSource } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
@@ -38,8 +39,13 @@ const PINS_MAX = 4_096;
 const TOO_MANY_PINS = tryAgain(`a partition serves at most ${PINS_MAX} calls of KAHUNA.RANGE at once`);
 /** Applied log entries that pins may keep in memory. */
 const PINNED_BYTES_MAX = 64 * 1024 * 1024;
-/** The shares of the command timeout after which a search of the change index ends, and a whole answer. */
-const TIMEOUT_SHARES = { changes: 1 / 4, part: 1 / 2 };
+/** The share of the command timeout after which an answer ends. */
+const TIMEOUT_SHARE = 1 / 2;
+/**
+ * A search of the change index may take this many steps of READ_BYTES_MAX, however late it is. If so few take long,
+ * the node is busy, and a walk of the partition would be late too.
+ */
+const CHANGE_STEPS_MIN = 256;
 
 interface Pin {
   readonly from: Timestamp;
@@ -183,7 +189,7 @@ export class RangeReads {
             visit: (key) => {
               if (namespaceOfRecord(key) === namespace && isKeyRecord(key)) names.add(decodeRecordKey(key).key);
             },
-            isStopped: this.#startTimeout(TIMEOUT_SHARES.changes),
+            isStopped: this.#startSearch(),
           }),
         walk: (query) => new MvccIterator(snapshot, { ...query, at }),
       });
@@ -193,16 +199,21 @@ export class RangeReads {
   }
 
   #read(request: PartRequest, snapshot: DataSnapshot, old: OldVersions): Promise<RangePart> {
-    const { data, reader, appliedState: state, slots } = this.#host;
-    const isLate = this.#startTimeout(TIMEOUT_SHARES.part);
+    const { data, reader, appliedState: state, slots, clock, commandTimeoutMs } = this.#host;
+    const untilMs = clock.monotonicMs() + TIMEOUT_SHARE * commandTimeoutMs;
+    const isLate = (): boolean => clock.monotonicMs() > untilMs;
     const source = { snapshot, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
     return new PartReader({ ...source, indexes: data.indexes, reader, old, isLate }, request).read();
   }
 
-  #startTimeout(share: number): () => boolean {
-    const { clock, commandTimeoutMs } = this.#host;
-    const untilMs = clock.monotonicMs() + share * commandTimeoutMs;
-    return () => clock.monotonicMs() > untilMs;
+  /** The result is called after each step, and returns true if the search of the change index must stop. */
+  #startSearch(): () => boolean {
+    const read = new TimedRead(this.#host);
+    let stepCount = 0;
+    return () => {
+      read.noteStep();
+      return ++stepCount > CHANGE_STEPS_MIN && read.isLate();
+    };
   }
 }
 

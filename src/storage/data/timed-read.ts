@@ -46,8 +46,12 @@ export class TimedRead {
   }
 
   /** A reader asks for more only when its earlier steps have ended, so a stuck disk reports nothing. */
-  #step<T>(reading: Promise<T>): Promise<T> {
+  noteStep(): void {
     if (this.isLate() && this.#host.isActive) this.#host.noteProgress();
+  }
+
+  #step<T>(reading: Promise<T>): Promise<T> {
+    this.noteStep();
     return reading;
   }
 }
