@@ -46,7 +46,10 @@ describe('the size of an answer', () => {
     client.run('RPUSH', 'list', ...Array(100).fill(''));
     const gets = Array(100).fill(['GET', 'absent*']).flat();
     for (const store of [[], ['STORE', 'sorted']])
-      assert.match(client.run('SORT', 'list', 'BY', 'nosort', ...gets, ...store), /^-ERR the answer would take more/);
+      assert.match(
+        client.run('SORT', 'list', 'BY', 'nosort', ...gets, ...store),
+        /^-ERR the answer would take more than/,
+      );
     const argv = ['LRANGE', 'list', '0', '-1'].map((word) => Buffer.from(word));
     const calls = Array(100).fill({ command: dataCommandsByName.get('LRANGE'), argv, database: 0 });
     assert.throws(() => runTransaction(client.view, new Args(), { watched: [], calls }), Aborted);
