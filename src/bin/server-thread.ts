@@ -8,6 +8,7 @@
  *
  * The main thread only passes on signals, which threads do not receive, and exits with the thread's exit code.
  */
+import { createRequire } from 'node:module';
 import { parentPort, Worker } from 'node:worker_threads';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { machineMemoryBytes } from '../node/memory/machine-memory.ts';
@@ -62,6 +63,9 @@ export function runServerThread(entry: URL): void {
     process.exitCode = hasFailed ? FATAL_EXIT_CODES.invariant : code;
     setTimeout(() => process.exit(), OUTPUT_MS).unref();
   });
+  // Node.js unloads an addon when the last worker that uses it ends, but never one of the main thread. LevelDB's
+  // compaction thread outlives the database, and would crash the process if its code were gone.
+  createRequire(import.meta.url)('level');
 }
 
 /** `process.exit` would wait for the blocked thread. */
