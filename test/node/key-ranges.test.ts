@@ -10,6 +10,8 @@ import { RecordReader } from '../../src/partition/records/record-reader.ts';
 import { OK } from '../../src/resp/reply.ts';
 import { ChangeIndex } from '../../src/storage/data/change-index.ts';
 import { NodeIndexes } from '../../src/storage/data/indexes/node-indexes.ts';
+import { encodeRecordKey } from '../../src/storage/data/keys.ts';
+import { TimedRead } from '../../src/storage/data/timed-read.ts';
 import { BUILD_5 } from '../doubles/builds.ts';
 import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
@@ -188,26 +190,65 @@ describe('KAHUNA.RANGE', () => {
     });
   }
 
-  for (const [what, stepCount, expected] of [
-    ['answers although a short search for changes outlasts the command timeout', 100, /"a.*"1"/],
-    ['gives up a search for changes that is long as well as late', 1_000, /TRYAGAIN the index of names/],
-  ]) {
-    it(what, async () => {
+  describe('with ASOF on a slow node', () => {
+    const pause = (ms: number) => sleep({ timers: scene.cluster.time }, ms);
+    const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}${LEFT}`);
+
+    async function pageBeforeDeletion(slowDown: () => void): Promise<unknown> {
       scene = await Scene.start(HISTORY);
-      await scene.ask(`MSET ${A} 1 ${B} 2 ${C} 3`);
+      await scene.ask(`MSET ${KEYS.join(' 1 ')} 1`);
       const [revision] = await range(...ALL);
-      await scene.ask(`DEL ${A}`);
-      replace(ChangeIndex.prototype, 'read', async (read, { isStopped }) => {
-        for (let step = 0; step < stepCount; step++) {
-          await sleep({ timers: scene.cluster.time }, step === 0 ? 3_000 : 100);
-          if (isStopped()) return false;
-        }
-        return read();
+      await scene.ask(`DEL ${KEYS[0]}`);
+      slowDown();
+      return scene.client.call('KAHUNA.RANGE', ...ALL, 'COUNT', '1000', 'ASOF', String(revision));
+    }
+
+    function slowDownWalks(): void {
+      replace(TimedRead.prototype, 'source', (timed, source) => {
+        const { iterate } = source;
+        source.iterate = (...query: unknown[]) => {
+          const iterator = iterate.apply(source, query);
+          return {
+            next: (_: number, bytesMax: number) => pause(100).then(() => iterator.next(4, bytesMax)),
+            close: () => iterator.close(),
+          };
+        };
+        return timed();
       });
-      const reply = await scene.client.call('KAHUNA.RANGE', ...ALL, 'VALUES', 'ASOF', String(revision));
-      assert.match(JSON.stringify(reply), expected);
+    }
+
+    it('returns a full page after a search for changes that outlasts the command timeout', async () => {
+      const page = await pageBeforeDeletion(() => {
+        replace(ChangeIndex.prototype, 'read', async (read, { isStopped }) => {
+          for (let step = 0; step < 400; step++) {
+            await pause(100);
+            assert.equal(isStopped(), false);
+          }
+          return read();
+        });
+      });
+      assert.deepEqual(keysOf(page as Page), KEYS);
     });
-  }
+
+    it('walks the partition to its end if that costs less than reading the changes', async () => {
+      const page = await pageBeforeDeletion(() => {
+        slowDownWalks();
+        replace(ChangeIndex.prototype, 'read', (_, { visit, isStopped }) => {
+          for (let count = 0; count < 100_000; count++) visit(encodeRecordKey(0, 1, 'hot'));
+          return Promise.resolve(!isStopped());
+        });
+      });
+      assert.deepEqual(keysOf(page as Page), KEYS);
+    });
+
+    it('gives up a long walk while the index of names is being built', async () => {
+      const reply = await pageBeforeDeletion(() => {
+        slowDownWalks();
+        replace(NodeIndexes.prototype, 'read', () => null);
+      });
+      assert.match(JSON.stringify(reply), /TRYAGAIN the index of names/);
+    });
+  });
 
   it('reads about as many records as it returns', async () => {
     scene = await Scene.start({ values: { partitions: 4 } });

@@ -24,12 +24,15 @@ import { openRecord } from '../../storage/data/records.ts';
 import { TimedRead } from '../../storage/data/timed-read.ts';
 import type { DataSnapshot, RecordSource } from '../../storage/data/types.ts';
 import { HistoryGone } from '../../storage/data/versions.ts';
+import type { Namespace } from '../../values/value.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { HistoryReads } from '../evaluate/past/history-reads.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { decodeEntry } from '../records/entry-format.ts';
+import type { FirstNames } from '../records/key-ranges/first-names.ts';
 import type { PartRequest, RangePart } from '../records/key-ranges/range-codec.ts';
 import { type OldVersions, PartReader } from '../records/key-ranges/range-part.ts';
+import { changesWorthReading } from '../records/past/past-changes.ts';
 import { answerOf } from '../records/past/past-source.ts';
 import type { JobScans } from './job-scans.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -39,13 +42,6 @@ const PINS_MAX = 4_096;
 const TOO_MANY_PINS = tryAgain(`a partition serves at most ${PINS_MAX} calls of KAHUNA.RANGE at once`);
 /** Applied log entries that pins may keep in memory. */
 const PINNED_BYTES_MAX = 64 * 1024 * 1024;
-/** The share of the command timeout after which an answer ends. */
-const TIMEOUT_SHARE = 1 / 2;
-/**
- * A search of the change index may take this many steps of READ_BYTES_MAX, however late it is. If so few take long,
- * the node is busy, and a walk of the partition would be late too.
- */
-const CHANGE_STEPS_MIN = 256;
 
 interface Pin {
   readonly from: Timestamp;
@@ -174,24 +170,15 @@ export class RangeReads {
   }
 
   async #readHistory(request: PartRequest): Promise<RangePart> {
-    const { data, slots } = this.#host;
     const { at } = request;
-    const snapshot = data.snapshot();
+    const timed = new TimedRead(this.#host);
+    const snapshot = this.#host.data.snapshot();
     try {
       if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
       return await this.#read(request, snapshot, {
         read: (recordKey) => readAt(snapshot, recordKey, at),
-        addChanged: (namespace, names) =>
-          data.changeIndex.read({
-            after: at,
-            upTo: this.#parts.view.clock.last,
-            slots,
-            visit: (key) => {
-              if (namespaceOfRecord(key) === namespace && isKeyRecord(key)) names.add(decodeRecordKey(key).key);
-            },
-            isStopped: this.#startSearch(),
-          }),
-        walk: (query) => new MvccIterator(snapshot, { ...query, at }),
+        addChanged: (namespace, names) => this.#addChangedAfter(at, namespace, names, timed),
+        walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
       });
     } finally {
       snapshot.release();
@@ -200,20 +187,31 @@ export class RangeReads {
 
   #read(request: PartRequest, snapshot: DataSnapshot, old: OldVersions): Promise<RangePart> {
     const { data, reader, appliedState: state, slots, clock, commandTimeoutMs } = this.#host;
-    const untilMs = clock.monotonicMs() + TIMEOUT_SHARE * commandTimeoutMs;
-    const isLate = (): boolean => clock.monotonicMs() > untilMs;
+    const startTimer = (timeoutShare: number): (() => boolean) => {
+      const untilMs = clock.monotonicMs() + timeoutShare * commandTimeoutMs;
+      return () => clock.monotonicMs() > untilMs;
+    };
     const source = { snapshot, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
-    return new PartReader({ ...source, indexes: data.indexes, reader, old, isLate }, request).read();
+    return new PartReader({ ...source, indexes: data.indexes, reader, old, startTimer }, request).read();
   }
 
-  /** The result is called after each step, and returns true if the search of the change index must stop. */
-  #startSearch(): () => boolean {
-    const read = new TimedRead(this.#host);
-    let stepCount = 0;
-    return () => {
-      read.noteStep();
-      return ++stepCount > CHANGE_STEPS_MIN && read.isLate();
-    };
+  /** False if the change index cannot tell, or if a walk of the partition costs less. */
+  #addChangedAfter(after: Timestamp, namespace: Namespace, names: FirstNames, timed: TimedRead): Promise<boolean> {
+    const { data, slots, appliedState } = this.#host;
+    let changesLeft = changesWorthReading(appliedState.keyCounts[namespace] ?? 0);
+    return data.changeIndex.read({
+      after,
+      upTo: this.#parts.view.clock.last,
+      slots,
+      visit: (key) => {
+        changesLeft--;
+        if (namespaceOfRecord(key) === namespace && isKeyRecord(key)) names.add(decodeRecordKey(key).key);
+      },
+      isStopped: () => {
+        timed.noteStep();
+        return changesLeft < 0;
+      },
+    });
   }
 }
 

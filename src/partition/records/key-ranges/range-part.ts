@@ -35,11 +35,12 @@ import { missingPage, pageIn, pageKeysIn } from '../subrecords.ts';
 import { FirstNames } from './first-names.ts';
 import { bytesOfEntry, type PartRequest, type RangeEntry, type RangePart } from './range-codec.ts';
 
-const NOT_INDEXED = tryAgain(
-  'the index of names is being built, or too many keys have changed since the timestamp; KAHUNA.SCAN needs no index',
-);
+const NOT_INDEXED = tryAgain('the index of names is being built; KAHUNA.SCAN needs no index');
 /** Point reads between two ticks of the event loop. */
 const READS_PER_STEP = 256;
+/** Shares of the command timeout: for a walk in place of the index of names, and then for reading the records. */
+const WALK_TIMEOUT_SHARE = 1 / 2;
+const RECORDS_TIMEOUT_SHARE = 1 / 4;
 
 /** What the present records and their index do not tell about the timestamp. */
 export interface OldVersions {
@@ -57,8 +58,8 @@ export interface RangeSource extends PastSource {
   readonly old: OldVersions;
   /** The leader's keys in memory, none of which is flushed. */
   readonly cache: { peek(namespace: Namespace, key: string): { value: unknown; version: Timestamp } | undefined };
-  /** True once the answer must be sent. */
-  readonly isLate: () => boolean;
+  /** The result returns true once this share of the command timeout has passed. */
+  readonly startTimer: (timeoutShare: number) => () => boolean;
 }
 
 export class PartReader {
@@ -73,7 +74,7 @@ export class PartReader {
 
   /** Rejects with HistoryGone, ReplyError or 'DATA_DAMAGED'. */
   async read(): Promise<RangePart> {
-    const { state, slots, reader, isLate } = this.#source;
+    const { state, slots, reader, startTimer } = this.#source;
     const { at, database, bytesMax } = this.#request;
     const namespace = namespaceAt(state.databases, state.databases.namespaces[database] ?? database, at);
     if (namespace === null) throw new HistoryGone(at, state.databases.earlierSwap);
@@ -84,6 +85,7 @@ export class PartReader {
       recordKey: encodeRecordKey(slotOfKey(key), namespace, key),
       cached: this.#cachedEntry(namespace, key),
     }));
+    const isLate = startTimer(RECORDS_TIMEOUT_SHARE);
     const entries: RangeEntry[] = [];
     let bytes = 0;
     for (const [i, { key, recordKey, cached }] of keys.entries()) {
@@ -102,7 +104,7 @@ export class PartReader {
   }
 
   async #findNames(namespace: Namespace, deadUpTo: Timestamp): Promise<FirstNames> {
-    const { indexes, slots, old } = this.#source;
+    const { indexes, slots, old, startTimer } = this.#source;
     const { range, namesMax } = this.#request;
     const names = new FirstNames(range, namesMax);
     const { isReverse } = range;
@@ -119,12 +121,15 @@ export class PartReader {
       if (hasSlot(slots, slotOfKey(unvisited))) names.add(unvisited);
       names.endAt(unvisited);
     }
-    if (!(await old.addChanged(namespace, names)) || page === null) await this.#walk(namespace, deadUpTo, names);
+    const knowsChanges = await old.addChanged(namespace, names);
+    // Only a missing index is a reason to give up: a later attempt may find it built, but would find no fewer changes.
+    if (page === null) await this.#walk(namespace, deadUpTo, names, startTimer(WALK_TIMEOUT_SHARE));
+    else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, () => false);
     return names;
   }
 
-  async #walk(namespace: Namespace, deadUpTo: Timestamp, names: FirstNames): Promise<void> {
-    const { slots, old, isLate } = this.#source;
+  async #walk(namespace: Namespace, deadUpTo: Timestamp, names: FirstNames, isLate: () => boolean): Promise<void> {
+    const { slots, old } = this.#source;
     const iterator = old.walk({
       range: slotRange(slots.first, slots.last),
       select: selectKeys(namespace, namespace, prefixOfRange(this.#request.range)),

@@ -67,9 +67,14 @@ export async function readPastChanges(
   };
   // The keys of one slot are neighbours and often fit into one page, while the index has the changes of all keys.
   if (only !== null && wanted.start.length === 0) return (await read(new ChangedRecords(slots, null))).page;
-  const changesMax = CHANGES_PER_KEY * Math.max(state.keyCounts[namespace] ?? 0, CHANGES_BUDGET.entries);
+  const changesMax = changesWorthReading(state.keyCounts[namespace] ?? 0);
   const name = `${namespace} ${String(filter.isPrefix)} ${filter.text}`;
   return lists.use({ name, select, after, upTo, slots, changesMax }, read);
+}
+
+/** Beyond this number of changes, reading all keys costs less than reading the change index. */
+export function changesWorthReading(keyCount: number): number {
+  return CHANGES_PER_KEY * Math.max(keyCount, CHANGES_BUDGET.entries);
 }
 
 function changeOf({ key, timestamp, payload, isExpiryOnly = false }: Version): PastChange {
