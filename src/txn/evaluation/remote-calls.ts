@@ -90,6 +90,8 @@ interface Caller {
   readonly view: Overlay;
   /** The index of the command in EXEC; -1 for any other command. */
   readonly at: number;
+  /** A call that has no answer yet is evaluated on a copy of its collections. */
+  readonly prefersCopy: boolean;
 }
 
 export class RemoteCalls {
@@ -179,9 +181,7 @@ export class RemoteCalls {
     const names = command === undefined ? [] : this.#elementKeys(command, sent);
     if (command === undefined || names.length === 0) return runnable.run(view, args);
     if (!this.#isOfOnePartition(names)) return this.#runAcross(command, args, names, view);
-    // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
-    const wasSentAlong = (this.#answers[this.position]?.at ?? 0) > 0;
-    return !wasSentAlong && this.#prefersCopy(names) ? command.run(view, args) : this.#send(sent, names, { view, at });
+    return this.#send(sent, names, { view, at, prefersCopy: this.#prefersCopy(names) });
   }
 
   readAtLeader(view: Overlay, sent: SentCall, need: LeaderNeeded): Reply {
@@ -204,11 +204,15 @@ export class RemoteCalls {
   }
 
   /** Evaluates the command here if the elements that it needs are known, and otherwise in the partition of its keys. */
-  #send(sent: SentCall, names: readonly KeyName[], { view, at }: Caller): Reply {
+  #send(sent: SentCall, names: readonly KeyName[], caller: Caller): Reply {
+    const { view } = caller;
     this.#readWritten(names);
+    // The changes of all calls of a remote request come with the last answer, so none of the answers may be skipped.
     const answered = this.#replay(sent, view);
-    const reply = answered === undefined ? this.#runHere(sent, names, view) : answered;
-    return reply === undefined ? this.#ask(this.#remoteRequest(sent, names, { view, at })) : reply;
+    if (answered !== undefined) return answered;
+    if (caller.prefersCopy) return runLocally(sent, view);
+    const reply = this.#runHere(sent, names, view);
+    return reply === undefined ? this.#ask(this.#remoteRequest(sent, names, caller)) : reply;
   }
 
   #ask(remoteRequest: RemoteRequest): never {
@@ -230,14 +234,13 @@ export class RemoteCalls {
   }
 
   /** Undefined if elements are missing; nothing has changed then. The command must be short: it cannot pause. */
-  #runHere({ name, argv, database }: SentCall, names: readonly KeyName[], view: Overlay): Reply | undefined {
-    if (argv.length > PARTIAL_ARGUMENTS_MAX || names.some((key) => this.#hasFieldTtls(key))) return undefined;
-    const command = commandOf({ name });
+  #runHere(sent: SentCall, names: readonly KeyName[], view: Overlay): Reply | undefined {
+    if (sent.argv.length > PARTIAL_ARGUMENTS_MAX || names.some((key) => this.#hasFieldTtls(key))) return undefined;
     const { mayPause, mayWait } = view;
     view.mayPause = false;
     view.mayWait = false;
     try {
-      return this.#unlessElementsLack(view, () => command.run(view, new Args().reset(argv, database))).reply;
+      return this.#unlessElementsLack(view, () => runLocally(sent, view)).reply;
     } finally {
       view.mayPause = mayPause;
       view.mayWait = mayWait;
@@ -359,18 +362,12 @@ export class RemoteCalls {
 
   /** Evaluates a single-key command remotely or locally, depending on where its elements are. */
   #runAt(sent: SentCall, view: Overlay): Reply {
-    const command = commandOf(sent);
-    const names = this.#elementKeys(command, sent);
-    const runLocally = (): Reply => command.run(view, new Args().reset(sent.argv, sent.database));
+    const names = this.#elementKeys(commandOf(sent), sent);
     const [name] = names;
-    if (name === undefined) return runLocally();
+    if (name === undefined) return runLocally(sent, view);
     // Only the calls for this key count, because one command may ask for many keys in one round trip.
     const callCount = this.#callCounts?.get(name.namespace, name.key) ?? 0;
-    if (callCount < this.#callsBeforeCopy(names)) return this.#send(sent, names, { view, at: -1 });
-    // After a restart, the earlier calls still take their answers.
-    this.#readWritten(names);
-    const answered = this.#replay(sent, view);
-    return answered === undefined ? runLocally() : answered;
+    return this.#send(sent, names, { view, at: -1, prefersCopy: callCount >= this.#callsBeforeCopy(names) });
   }
 
   /** The head of the large collection that the key's partition stores. */
@@ -404,8 +401,12 @@ export class RemoteCalls {
   }
 }
 
-function commandOf({ name }: Pick<SentCall, 'name'>): DataCommand {
+function commandOf({ name }: SentCall): DataCommand {
   return mustExist(dataCommandsByName.get(name), 'the command exists');
+}
+
+function runLocally(sent: SentCall, view: Overlay): Reply {
+  return commandOf(sent).run(view, new Args().reset(sent.argv, sent.database));
 }
 
 function callOf({ remoteRequest, at }: Answered): SentCall {
