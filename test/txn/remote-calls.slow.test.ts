@@ -201,6 +201,18 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 8}`);
   });
 
+  it('does the same for EXEC, which restarts for each of these calls', async () => {
+    const world = await withLarge();
+    await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
+    const count = CALLS_BEFORE_LONG_COPY + 10;
+    const calls = Array.from({ length: count }, (_, i) => [
+      ['HEXISTS', '2hash', `n${i}`],
+      ['INCR', '1a'],
+    ]);
+    assert.doesNotMatch(await world.run(...calls.flat()), /ERR/);
+    assert.equal(await world.ask('GET', '1a'), `$4 ${count}`);
+  });
+
   it('copies a list from which a script keeps moving elements to another partition', async () => {
     await addScripts();
     const world = await withLarge();
