@@ -5,8 +5,9 @@ import { promisify } from 'node:util';
 describe("the server's thread", () => {
   it("leaves LevelDB's code loaded when it ends, because the compaction thread may still run", async () => {
     const entry = `data:text/javascript,import ${JSON.stringify(import.meta.resolve('level'))}; console.log('loaded')`;
+    const source = new URL('../../src/bin/server-thread.ts', import.meta.url);
     const program = `
-      import(${JSON.stringify(import.meta.resolve('../../src/bin/server-thread.ts'))}).then(({ runServerThread }) => {
+      import(${JSON.stringify(source)}).then(({ runServerThread }) => {
         runServerThread(new URL(${JSON.stringify(entry)}));
         process.on('exit', () => console.log(process.report.getReport().sharedObjects.join()));
       });`;
