@@ -230,12 +230,14 @@ describe('KAHUNA.RANGE', () => {
       assert.deepEqual(keysOf(page as Page), KEYS);
     });
 
-    it('walks the partition to its end if that costs less than reading the changes', async () => {
+    it('walks the partition to its end if the changes are many, and their search is late', async () => {
       const page = await pageBeforeDeletion(() => {
         slowDownWalks();
-        replace(ChangeIndex.prototype, 'read', (_, { visit, isStopped }) => {
+        replace(ChangeIndex.prototype, 'read', async (_, { visit, isStopped }) => {
           for (let count = 0; count < 100_000; count++) visit(encodeRecordKey(0, 1, 'hot'));
-          return Promise.resolve(!isStopped());
+          assert.equal(isStopped(), false);
+          await pause(2_000);
+          return !isStopped();
         });
       });
       assert.deepEqual(keysOf(page as Page), KEYS);

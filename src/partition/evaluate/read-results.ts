@@ -12,10 +12,18 @@ import type { Job } from './job.ts';
 /** By name. An ErrorReply stands for a refusal. */
 type Results = Map<string, unknown>;
 
+/** `isOver` returns true once no job needs the result any more. */
+type Read<T> = (isOver: () => boolean) => Promise<T | ErrorReply>;
+
+interface ReadOptions {
+  /** The result is corrected by the log entries that follow it, so the leader must remember them (job-scans.ts). */
+  readonly isCorrected?: boolean;
+}
+
 export class ReadResults {
   readonly #host: { readonly appliedIndex: LogIndex };
-  /** With the applied index at the job's first read. */
-  readonly #byJob = new Map<Job, { readonly results: Results; readonly index: LogIndex }>();
+  /** With the applied index at the job's first corrected read; Infinity if it has none. */
+  readonly #byJob = new Map<Job, { readonly results: Results; index: LogIndex }>();
   /** The results of the job that is being evaluated. */
   #active: Results | undefined;
 
@@ -33,19 +41,20 @@ export class ReadResults {
   }
 
   /** The result of `read`. Throws Suspend if it is missing, and ReplyError if it is a refusal. */
-  result<T>(name: string, read: () => Promise<T | ErrorReply>): T {
-    if (!this.has(name)) throw new Suspend({ kind: 'read', read: (job) => this.#load(job, name, read) });
+  result<T>(name: string, read: Read<T>, options: ReadOptions = {}): T {
+    if (!this.has(name)) throw new Suspend({ kind: 'read', read: (job) => this.#load(job, name, read, options) });
     const result = this.#active?.get(name);
     return result instanceof ErrorReply ? fail(result) : (result as T);
   }
 
-  async #load(job: Job, name: string, read: () => Promise<unknown>): Promise<void> {
-    const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: this.#host.appliedIndex };
+  async #load(job: Job, name: string, read: Read<unknown>, { isCorrected = false }: ReadOptions): Promise<void> {
+    const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: Number.POSITIVE_INFINITY };
+    if (isCorrected) reads.index = Math.min(reads.index, this.#host.appliedIndex);
     this.#byJob.set(job, reads);
-    reads.results.set(name, await read());
+    reads.results.set(name, await read(() => this.#byJob.get(job) !== reads));
   }
 
-  /** No result that is kept or being read is older than this applied index; Infinity if there is none. */
+  /** No corrected result that is kept or being read is older than this applied index; Infinity if there is none. */
   get oldestIndex(): LogIndex {
     let oldest = Number.POSITIVE_INFINITY;
     for (const { index } of this.#byJob.values()) oldest = Math.min(oldest, index);

@@ -128,7 +128,7 @@ export class JobScans {
     const options = { keyCount, flushedAt: namespaces.flushedAt(request.namespace) };
     const range = this.#results.has(name) ? undefined : this.#host.scanner.scanAtOnce(request, options);
     if (range !== undefined) return { ...range, appliedIndex: this.#host.appliedIndex };
-    return this.#results.result<Page>(name, () => this.#read(request, keyCount));
+    return this.#results.result<Page>(name, () => this.#read(request, keyCount), { isCorrected: true });
   }
 
   async #read(request: ScanRequest, keyCount: number): Promise<Page> {

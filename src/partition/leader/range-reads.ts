@@ -54,6 +54,12 @@ interface Pin {
   logged?: ReadonlyMap<string, Uint8Array | null>;
 }
 
+interface ChangedNames {
+  readonly after: Timestamp;
+  readonly namespace: Namespace;
+  readonly names: FirstNames;
+}
+
 interface RangeReadsParts {
   readonly view: EvaluationView;
   readonly time: LeaderTime;
@@ -132,13 +138,13 @@ export class RangeReads {
     if (view.clock.promise(at, pin === null)) view.reads.observeEvaluated();
     // A participant that is prepared from now on commits after the timestamp.
     view.participants.passPreparedUpTo(at);
-    return results.result<RangePart | null>('range', async (): Promise<RangePart | ErrorReply | null> => {
+    return results.result<RangePart | null>('range', async (isOver): Promise<RangePart | ErrorReply | null> => {
       await past.reached(Math.min(view.reads.settledIndex(at), view.reads.evaluatedIndex));
-      return answerOf(pin === null ? this.#readHistory(request) : this.#readPinned(pin, request));
+      return answerOf(pin === null ? this.#readHistory(request, isOver) : this.#readPinned(pin, request, isOver));
     });
   }
 
-  async #readPinned(id: string, request: PartRequest): Promise<RangePart | null> {
+  async #readPinned(id: string, request: PartRequest, isOver: () => boolean): Promise<RangePart | null> {
     const { scans } = this.#parts;
     const { at } = request;
     const pin = this.#pins.get(id);
@@ -162,6 +168,7 @@ export class RangeReads {
           return Promise.resolve(true);
         },
         walk: (query) => new MvccIterator(stored, query),
+        isOver,
       });
     } catch (error) {
       if (error instanceof HistoryGone) return null;
@@ -169,7 +176,7 @@ export class RangeReads {
     }
   }
 
-  async #readHistory(request: PartRequest): Promise<RangePart> {
+  async #readHistory(request: PartRequest, isOver: () => boolean): Promise<RangePart> {
     const { at } = request;
     const timed = new TimedRead(this.#host);
     const snapshot = this.#host.data.snapshot();
@@ -177,8 +184,9 @@ export class RangeReads {
       if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
       return await this.#read(request, snapshot, {
         read: (recordKey) => readAt(snapshot, recordKey, at),
-        addChanged: (namespace, names) => this.#addChangedAfter(at, namespace, names, timed),
+        addChanged: (namespace, names) => this.#addChanged({ after: at, namespace, names }, timed, isOver),
         walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
+        isOver,
       });
     } finally {
       snapshot.release();
@@ -195,8 +203,8 @@ export class RangeReads {
     return new PartReader({ ...source, indexes: data.indexes, reader, old, startTimer }, request).read();
   }
 
-  /** False if the change index cannot tell, or if a walk of the partition costs less. */
-  #addChangedAfter(after: Timestamp, namespace: Namespace, names: FirstNames, timed: TimedRead): Promise<boolean> {
+  /** False if the change index does not cover the interval, or if a walk of the partition costs less. */
+  #addChanged({ after, namespace, names }: ChangedNames, timed: TimedRead, isOver: () => boolean): Promise<boolean> {
     const { data, slots, appliedState } = this.#host;
     let changesLeft = changesWorthReading(appliedState.keyCounts[namespace] ?? 0);
     return data.changeIndex.read({
@@ -209,7 +217,8 @@ export class RangeReads {
       },
       isStopped: () => {
         timed.noteStep();
-        return changesLeft < 0;
+        // The walk also visits deleted keys, which are not counted. So it does not replace a search that is on time.
+        return isOver() || (changesLeft < 0 && timed.isLate());
       },
     });
   }

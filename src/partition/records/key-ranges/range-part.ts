@@ -50,6 +50,8 @@ export interface OldVersions {
   addChanged(namespace: Namespace, names: FirstNames): Promise<boolean>;
   /** An iterator that finds all keys that existed at the timestamp, except those that `addChanged` always adds. */
   walk(query: Query): MvccIterator;
+  /** True once nobody needs the answer any more. */
+  readonly isOver: () => boolean;
 }
 
 export interface RangeSource extends PastSource {
@@ -124,7 +126,7 @@ export class PartReader {
     const knowsChanges = await old.addChanged(namespace, names);
     // Only a missing index is a reason to give up: a later attempt may find it built, but would find no fewer changes.
     if (page === null) await this.#walk(namespace, deadUpTo, names, startTimer(WALK_TIMEOUT_SHARE));
-    else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, () => false);
+    else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, old.isOver);
     return names;
   }
 
