@@ -55,17 +55,18 @@ export function runServerThread(entry: URL): void {
     blockingSinceMs = isBlocking ? performance.now() : Number.POSITIVE_INFINITY;
   });
   let hasFailed = false;
-  thread.on('error', (error: Error) => {
+  const report = (error: Error): void => {
     hasFailed = true;
     process.stderr.write(`kahuna-server: ${error.stack || error.message}\n`);
-  });
+  };
+  thread.on('error', report);
   thread.on('exit', (code) => {
     process.exitCode = hasFailed ? FATAL_EXIT_CODES.invariant : code;
     setTimeout(() => process.exit(), OUTPUT_MS).unref();
   });
   // Node.js unloads an addon when the last worker that uses it ends, but never one of the main thread. LevelDB's
   // compaction thread outlives the database, and would crash the process if its code were gone.
-  createRequire(import.meta.url)('level');
+  Promise.try(createRequire(import.meta.url), 'level').catch(report);
 }
 
 /** `process.exit` would wait for the blocked thread. */
