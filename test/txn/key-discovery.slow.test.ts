@@ -248,9 +248,9 @@ describe('a script whose keys each depend on the one before', () => {
   });
 
   it('gets an error that is not TRYAGAIN if it cannot be suspended and restarts too often', async () => {
-    const world = await withChain(1_100);
+    const world = await withChain(2_100);
     const script = `redis.call('SET', '1a', 'x') coroutine.wrap(function() ${FOLLOW} end)()`;
-    assert.match(await world.run(['EVAL', script, '0']), /^-ERR a request over several partitions may restart 1000/);
+    assert.match(await world.run(['EVAL', script, '0']), /^-ERR a request over several partitions may restart 2000/);
     assert.equal(await world.ask('EXISTS', '1a'), ':0');
     assert.deepEqual(world.leftovers, []);
   });
@@ -311,14 +311,14 @@ describe('a script whose keys each depend on the one before', () => {
   });
 
   it('runs at a point in time', async () => {
-    const world = await withChain(1_100);
+    const world = await withChain(2_100);
     assert.equal(await runInPast(world, ['EVAL_RO', `${FOLLOW} return n`, '0']), ':1100');
     assert.ok(seen.commands < 12_000, `${seen.commands} commands`);
   });
 
   for (const mode of ['optimistic', 'pessimistic'] as const) {
     it(`runs within KAHUNA.TX (${mode}), which compares its reads once`, async () => {
-      const world = await withChain(1_100);
+      const world = await withChain(2_100);
       const transaction = begin(world, mode);
       const call = callOf(['EVAL', `${FOLLOW} redis.call('SET', k, 'end') return n`, '0']);
       assert.equal(await world.settled(transaction.run(call, 2)), ':1100');

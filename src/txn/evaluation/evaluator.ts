@@ -25,7 +25,6 @@ import { DISCOVERY_TIMEOUTS_MAX, RESTARTS_BEFORE_SUSPENSION, RESTARTS_MAX } from
 import { endOf, type Evaluated, type Evaluation, runOverTicks, runRequest } from './evaluate.ts';
 import { fetchedBytes, type KnownKeys } from './fetched-keys.ts';
 import { Missing, NotFetched } from './needs.ts';
-import { NotAnswered } from './remote-calls.ts';
 import { TransactionView } from './transaction-view.ts';
 
 export interface EvaluatorHooks {
@@ -52,8 +51,6 @@ export class Evaluator implements Fetching {
   readonly #node: Node;
   readonly #hooks: EvaluatorHooks;
   #runCount = 0;
-  /** The runs that a remote call has ended. They are exempt from RESTARTS_MAX, because a copy replaces further calls. */
-  #callRestartCount = 0;
   #firstRunMs = 0;
   #maySuspend = false;
   /** The state of the view, and the monotonic time in ms, at the start of the present run. */
@@ -106,7 +103,6 @@ export class Evaluator implements Fetching {
     } catch (thrown) {
       if (thrown instanceof Unfinished && this.#lack !== null) return this.#suspend(thrown.steps, this.#lack);
       this.#undo();
-      if (thrown instanceof NotAnswered) this.#callRestartCount++;
       return endOf(thrown, this.#request, this.#node.log);
     }
   }
@@ -174,7 +170,7 @@ export class Evaluator implements Fetching {
     const limitMs = DISCOVERY_TIMEOUTS_MAX * this.#node.commandTimeoutMs;
     if (this.#runCount > RESTARTS_BEFORE_SUSPENSION && nowMs - this.#firstRunMs > limitMs)
       return restartsTooSlow(limitMs);
-    return this.#runCount++ - this.#callRestartCount > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : null;
+    return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : null;
   }
 
   #suspend(steps: Steps, lack: Missing): Missing {
