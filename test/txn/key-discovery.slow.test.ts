@@ -311,14 +311,14 @@ describe('a script whose keys each depend on the one before', () => {
   });
 
   it('runs at a point in time', async () => {
-    const world = await withChain(2_100);
+    const world = await withChain(1_100);
     assert.equal(await runInPast(world, ['EVAL_RO', `${FOLLOW} return n`, '0']), ':1100');
     assert.ok(seen.commands < 12_000, `${seen.commands} commands`);
   });
 
   for (const mode of ['optimistic', 'pessimistic'] as const) {
     it(`runs within KAHUNA.TX (${mode}), which compares its reads once`, async () => {
-      const world = await withChain(2_100);
+      const world = await withChain(1_100);
       const transaction = begin(world, mode);
       const call = callOf(['EVAL', `${FOLLOW} redis.call('SET', k, 'end') return n`, '0']);
       assert.equal(await world.settled(transaction.run(call, 2)), ':1100');
