@@ -158,7 +158,8 @@ function buildComponents(
   const remoteClients = new RemoteClients(cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {
     gate.update();
-    cluster.pauseExpiry(pause.mode !== 'none');
+    // A switchover concerns only the clients of this node, but its partitions serve those of all nodes.
+    cluster.pauseExpiry(pause.mode !== 'none' && !pause.isOnlyForSwitchover);
     if (pause.mode === 'none') clients.resume('paused');
   });
   const gate: ServerGate = new ServerGate({ cluster, monitors, pause });

@@ -1,7 +1,9 @@
 /** Expiry during CLIENT PAUSE, on complete nodes. */
 import assert from 'node:assert/strict';
 import { NULL_ARRAY } from '../../src/resp/reply.ts';
+import { Pause } from '../../src/server/clients/pause.ts';
 import { plain } from '../server/harness.ts';
+import { method } from '../simulation/planted/patch.ts';
 import { LEFT, Scene, THREE } from './scene.ts';
 
 describe('CLIENT PAUSE', () => {
@@ -30,6 +32,22 @@ describe('CLIENT PAUSE', () => {
     assert.equal(await scene.ask('DBSIZE'), 1);
     assert.equal(await expired(), 'expired_keys:2 expired_subkeys:1');
     assert.equal(listener.take().length, 3);
+  });
+
+  it('differs from the pause of a Sentinel master that hands over, during which keys are deleted', async () => {
+    scene = await Scene.start();
+    await scene.ask('SET unread v PX 500');
+    const restore = method(
+      Pause.prototype,
+      'begin',
+      () =>
+        function (this: Pause) {
+          this.holdForSwitchover(true);
+        },
+    );
+    await scene.ask('CLIENT PAUSE 5000 WRITE').finally(restore);
+    await scene.cluster.time.pass(600);
+    assert.equal(await expired(), 'expired_keys:1 expired_subkeys:0');
   });
 
   it('logs the time at which it has hidden a key, so that no later leader shows the key again', async () => {
