@@ -243,6 +243,32 @@ describe('KAHUNA.RANGE', () => {
       assert.deepEqual(keysOf(page as Page), KEYS);
     });
 
+    it('also walks if the search reads only the changes of other partitions', async () => {
+      const page = await pageBeforeDeletion(() => {
+        replace(ChangeIndex.prototype, 'read', async (_, { isStopped }) => {
+          while (!isStopped()) await pause(1);
+          return false;
+        });
+      });
+      assert.deepEqual(keysOf(page as Page), KEYS);
+    });
+
+    it('refuses a further long search while 16 run, and admits one after them', async () => {
+      scene = await Scene.start(HISTORY);
+      const [revision] = await range(...ALL);
+      replace(ChangeIndex.prototype, 'read', async (read, { isStopped }) => {
+        for (let step = 0; step < 40 && !isStopped(); step++) await pause(100);
+        return read();
+      });
+      const clients = [];
+      while (clients.length < 17) clients.push(await scene.cluster.client('n1'));
+      for (const client of clients) client.send('KAHUNA.RANGE', ...ALL, 'ASOF', String(revision));
+      await scene.cluster.time.until(() => clients.every(({ replies }) => replies.length > 0));
+      const refusals = clients.filter((client) => /TRYAGAIN .* 16 long calls/.test(JSON.stringify(client.take())));
+      assert.equal(refusals.length, 1);
+      assert.deepEqual(keysOf(await range(...ALL, 'ASOF', revision)), []);
+    });
+
     it('gives up a long walk while the index of names is being built', async () => {
       const reply = await pageBeforeDeletion(() => {
         slowDownWalks();

@@ -31,8 +31,8 @@ import type { ReadResults } from '../evaluate/read-results.ts';
 import { decodeEntry } from '../records/entry-format.ts';
 import type { FirstNames } from '../records/key-ranges/first-names.ts';
 import type { PartRequest, RangePart } from '../records/key-ranges/range-codec.ts';
-import { type OldVersions, PartReader } from '../records/key-ranges/range-part.ts';
-import { changesWorthReading } from '../records/past/past-changes.ts';
+import { type OldVersions, PartReader, type RangeSource } from '../records/key-ranges/range-part.ts';
+import { CHANGES_PER_KEY, changesWorthReading } from '../records/past/past-changes.ts';
 import { answerOf } from '../records/past/past-source.ts';
 import type { JobScans } from './job-scans.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -42,6 +42,9 @@ const PINS_MAX = 4_096;
 const TOO_MANY_PINS = tryAgain(`a partition serves at most ${PINS_MAX} calls of KAHUNA.RANGE at once`);
 /** Applied log entries that pins may keep in memory. */
 const PINNED_BYTES_MAX = 64 * 1024 * 1024;
+/** Late reads of the history go on even if their clients have left, so a client that retries would pile them up. */
+const LATE_READS_MAX = 16;
+const TOO_MANY_LATE = tryAgain(`a partition serves at most ${LATE_READS_MAX} long calls of KAHUNA.RANGE at once`);
 
 interface Pin {
   readonly from: Timestamp;
@@ -75,6 +78,7 @@ export class RangeReads {
   readonly #parts: RangeReadsParts;
   /** By id, oldest first. */
   readonly #pins = new Map<string, Pin>();
+  readonly #lateReads = new Set<TimedRead>();
 
   constructor(host: LeaderHost, parts: RangeReadsParts) {
     this.#host = host;
@@ -155,51 +159,67 @@ export class RangeReads {
     };
     const stored: RecordSource = { historyFloor: 0, iterate: (range) => pinned().snapshot.iterate(range) };
     try {
-      return await this.#read(request, pin.snapshot, {
-        read: async (recordKey) => {
-          pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
-          const change = pin.logged.get(latin1Of(recordKey));
-          const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
-          return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
+      return await this.#read(
+        request,
+        { snapshot: pin.snapshot, isOver },
+        {
+          read: async (recordKey) => {
+            pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
+            const change = pin.logged.get(latin1Of(recordKey));
+            const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
+            return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
+          },
+          addChanged: (namespace, names) => {
+            for (const changed of scans.loggedAfter(pinned().index))
+              for (const name of changed) if (name.namespace === namespace) names.add(name.key);
+            return Promise.resolve(true);
+          },
+          walk: (query) => new MvccIterator(stored, query),
         },
-        addChanged: (namespace, names) => {
-          for (const changed of scans.loggedAfter(pinned().index))
-            for (const name of changed) if (name.namespace === namespace) names.add(name.key);
-          return Promise.resolve(true);
-        },
-        walk: (query) => new MvccIterator(stored, query),
-        isOver,
-      });
+      );
     } catch (error) {
       if (error instanceof HistoryGone) return null;
       throw error;
     }
   }
 
-  async #readHistory(request: PartRequest, isOver: () => boolean): Promise<RangePart> {
+  async #readHistory(request: PartRequest, isUnwanted: () => boolean): Promise<RangePart> {
     const { at } = request;
     const timed = new TimedRead(this.#host);
+    const isOver = (): boolean => {
+      if (timed.isLate()) this.#admitLate(timed);
+      return isUnwanted();
+    };
     const snapshot = this.#host.data.snapshot();
     try {
       if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
-      return await this.#read(request, snapshot, {
-        read: (recordKey) => readAt(snapshot, recordKey, at),
-        addChanged: (namespace, names) => this.#addChanged({ after: at, namespace, names }, timed, isOver),
-        walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
-        isOver,
-      });
+      return await this.#read(
+        request,
+        { snapshot, isOver },
+        {
+          read: (recordKey) => readAt(snapshot, recordKey, at),
+          addChanged: (namespace, names) => this.#addChanged({ after: at, namespace, names }, timed, isOver),
+          walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
+        },
+      );
     } finally {
+      this.#lateReads.delete(timed);
       snapshot.release();
     }
   }
 
-  #read(request: PartRequest, snapshot: DataSnapshot, old: OldVersions): Promise<RangePart> {
+  #admitLate(read: TimedRead): void {
+    if (this.#lateReads.size >= LATE_READS_MAX && !this.#lateReads.has(read)) fail(TOO_MANY_LATE);
+    this.#lateReads.add(read);
+  }
+
+  #read(request: PartRequest, given: Pick<RangeSource, 'snapshot' | 'isOver'>, old: OldVersions): Promise<RangePart> {
     const { data, reader, appliedState: state, slots, clock, commandTimeoutMs } = this.#host;
     const startTimer = (timeoutShare: number): (() => boolean) => {
       const untilMs = clock.monotonicMs() + timeoutShare * commandTimeoutMs;
       return () => clock.monotonicMs() > untilMs;
     };
-    const source = { snapshot, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
+    const source = { ...given, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
     return new PartReader({ ...source, indexes: data.indexes, reader, old, startTimer }, request).read();
   }
 
@@ -217,7 +237,9 @@ export class RangeReads {
       },
       isStopped: () => {
         timed.noteStep();
-        // The walk also visits deleted keys, which are not counted. So it does not replace a search that is on time.
+        // The index also has the changes of the node's other partitions. A step costs at least as much as a key.
+        changesLeft -= CHANGES_PER_KEY;
+        // The key count omits deleted keys, which a walk also visits. So a walk replaces only a search that is late.
         return isOver() || (changesLeft < 0 && timed.isLate());
       },
     });

@@ -50,8 +50,6 @@ export interface OldVersions {
   addChanged(namespace: Namespace, names: FirstNames): Promise<boolean>;
   /** An iterator that finds all keys that existed at the timestamp, except those that `addChanged` always adds. */
   walk(query: Query): MvccIterator;
-  /** True once nobody needs the answer any more. */
-  readonly isOver: () => boolean;
 }
 
 export interface RangeSource extends PastSource {
@@ -60,8 +58,10 @@ export interface RangeSource extends PastSource {
   readonly old: OldVersions;
   /** The leader's keys in memory, none of which is flushed. */
   readonly cache: { peek(namespace: Namespace, key: string): { value: unknown; version: Timestamp } | undefined };
-  /** The result returns true once this share of the command timeout has passed. */
+  /** Returns a function that is true once this share of the command timeout has passed. */
   readonly startTimer: (timeoutShare: number) => () => boolean;
+  /** True once nobody needs the answer any more. Throws ReplyError if the read may not go on. */
+  readonly isOver: () => boolean;
 }
 
 export class PartReader {
@@ -106,7 +106,7 @@ export class PartReader {
   }
 
   async #findNames(namespace: Namespace, deadUpTo: Timestamp): Promise<FirstNames> {
-    const { indexes, slots, old, startTimer } = this.#source;
+    const { indexes, slots, old, startTimer, isOver } = this.#source;
     const { range, namesMax } = this.#request;
     const names = new FirstNames(range, namesMax);
     const { isReverse } = range;
@@ -126,17 +126,17 @@ export class PartReader {
     const knowsChanges = await old.addChanged(namespace, names);
     // Only a missing index is a reason to give up: a later attempt may find it built, but would find no fewer changes.
     if (page === null) await this.#walk(namespace, deadUpTo, names, startTimer(WALK_TIMEOUT_SHARE));
-    else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, old.isOver);
+    else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, isOver);
     return names;
   }
 
-  async #walk(namespace: Namespace, deadUpTo: Timestamp, names: FirstNames, isLate: () => boolean): Promise<void> {
+  async #walk(namespace: Namespace, deadUpTo: Timestamp, names: FirstNames, isStopped: () => boolean): Promise<void> {
     const { slots, old } = this.#source;
     const iterator = old.walk({
       range: slotRange(slots.first, slots.last),
       select: selectKeys(namespace, namespace, prefixOfRange(this.#request.range)),
       deadUpTo,
-      budget: { entries: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY, isLate },
+      budget: { entries: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY, isLate: isStopped },
     });
     for await (const versions of iterator) for (const { key } of versions) names.add(decodeRecordKey(key).key);
     if (iterator.cursor !== null) fail(NOT_INDEXED);

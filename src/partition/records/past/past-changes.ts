@@ -21,7 +21,7 @@ import { typeOfChange } from '../changes/committed-changes.ts';
 /** The work for one page. Writing and reading its message takes some milliseconds at most. */
 export const CHANGES_BUDGET: Readonly<Budget> = { entries: 2_000, bytes: 16 * 1024 * 1024 };
 /** Reading this many changes in the change index costs as much as reading one key. */
-const CHANGES_PER_KEY = 32;
+export const CHANGES_PER_KEY = 32;
 /** A page has all versions of its last key. With more changes than this, the caller must ask for a shorter time. */
 const PAGE_CHANGES_MAX = 100_000;
 export const TOO_MANY_VERSIONS = tryAgain('a key has too many versions in that time range');
