@@ -6,7 +6,8 @@
  * signals. `process.execve` is experimental. The thread is used whatever `maxmemory` says, because CONFIG SET
  * may raise it. The limit reserves no memory; node/memory/memory-ceiling.ts keeps values within what the machine has.
  *
- * The main thread only passes on signals, which threads do not receive, and exits with the thread's exit code.
+ * The main thread passes on signals, which threads do not receive, keeps LevelDB's code loaded, and exits with the
+ * thread's exit code.
  */
 import { createRequire } from 'node:module';
 import { parentPort, Worker } from 'node:worker_threads';

@@ -38,7 +38,7 @@ export const TRANSACTION_KEYS_MAX = 10_000;
 export const RESTARTS_BEFORE_SUSPENSION = 16;
 /**
  * Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. An EXEC restarts for
- * each remote call, so this must exceed CALLS_BEFORE_LONG_COPY.
+ * each remote call, so it reaches the copy of a collection only if this exceeds CALLS_BEFORE_LONG_COPY.
  */
 export const RESTARTS_MAX = 2_000;
 /** Time that a request which shows its revision first allows for its preparation, besides a round trip, in ms. */
