@@ -159,24 +159,21 @@ export class RangeReads {
     };
     const stored: RecordSource = { historyFloor: 0, iterate: (range) => pinned().snapshot.iterate(range) };
     try {
-      return await this.#read(
-        request,
-        { snapshot: pin.snapshot, isOver },
-        {
-          read: async (recordKey) => {
-            pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
-            const change = pin.logged.get(latin1Of(recordKey));
-            const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
-            return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
-          },
-          addChanged: (namespace, names) => {
-            for (const changed of scans.loggedAfter(pinned().index))
-              for (const name of changed) if (name.namespace === namespace) names.add(name.key);
-            return Promise.resolve(true);
-          },
-          walk: (query) => new MvccIterator(stored, query),
+      const old: OldVersions = {
+        read: async (recordKey) => {
+          pin.logged ??= lastChanges(scans.appliedAfter(pinned().index), at);
+          const change = pin.logged.get(latin1Of(recordKey));
+          const sealed = change === undefined ? await pinned().snapshot.get(recordKey) : change;
+          return sealed === undefined || sealed === null ? undefined : openRecord(recordKey, sealed);
         },
-      );
+        addChanged: (namespace, names) => {
+          for (const changed of scans.loggedAfter(pinned().index))
+            for (const name of changed) if (name.namespace === namespace) names.add(name.key);
+          return Promise.resolve(true);
+        },
+        walk: (query) => new MvccIterator(stored, query),
+      };
+      return await this.#read(request, { snapshot: pin.snapshot, isOver }, old);
     } catch (error) {
       if (error instanceof HistoryGone) return null;
       throw error;
@@ -193,15 +190,12 @@ export class RangeReads {
     const snapshot = this.#host.data.snapshot();
     try {
       if (at < snapshot.historyFloor) throw new HistoryGone(at, snapshot.historyFloor);
-      return await this.#read(
-        request,
-        { snapshot, isOver },
-        {
-          read: (recordKey) => readAt(snapshot, recordKey, at),
-          addChanged: (namespace, names) => this.#addChanged({ after: at, namespace, names }, timed, isOver),
-          walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
-        },
-      );
+      const old: OldVersions = {
+        read: (recordKey) => readAt(snapshot, recordKey, at),
+        addChanged: (namespace, names) => this.#addChanged({ after: at, namespace, names }, timed, isOver),
+        walk: (query) => new MvccIterator(timed.source(snapshot), { ...query, at }),
+      };
+      return await this.#read(request, { snapshot, isOver }, old);
     } finally {
       this.#lateReads.delete(timed);
       snapshot.release();
