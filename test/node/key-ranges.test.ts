@@ -264,7 +264,7 @@ describe('KAHUNA.RANGE', () => {
       while (clients.length < 17) clients.push(await scene.cluster.client('n1'));
       for (const client of clients) client.send('KAHUNA.RANGE', ...ALL, 'ASOF', String(revision));
       await scene.cluster.time.until(() => clients.every(({ replies }) => replies.length > 0));
-      const refusals = clients.filter((client) => /TRYAGAIN .* 16 long calls/.test(JSON.stringify(client.take())));
+      const refusals = clients.filter((client) => /TRYAGAIN .* 16 slow calls/.test(JSON.stringify(client.take())));
       assert.equal(refusals.length, 1);
       assert.deepEqual(keysOf(await range(...ALL, 'ASOF', revision)), []);
     });

@@ -44,7 +44,7 @@ const TOO_MANY_PINS = tryAgain(`a partition serves at most ${PINS_MAX} calls of 
 const PINNED_BYTES_MAX = 64 * 1024 * 1024;
 /** Late reads of the history go on even if their clients have left, so a client that retries would pile them up. */
 const LATE_READS_MAX = 16;
-const TOO_MANY_LATE = tryAgain(`a partition serves at most ${LATE_READS_MAX} long calls of KAHUNA.RANGE at once`);
+const TOO_MANY_LATE = tryAgain(`a partition serves at most ${LATE_READS_MAX} slow calls of KAHUNA.RANGE at once`);
 
 interface Pin {
   readonly from: Timestamp;
@@ -231,7 +231,7 @@ export class RangeReads {
       },
       isStopped: () => {
         timed.noteStep();
-        // The index also has the changes of the node's other partitions. A step costs at least as much as a key.
+        // `visit` does not see the changes of other partitions, so each read of the index also counts as one key.
         changesLeft -= CHANGES_PER_KEY;
         // The key count omits deleted keys, which a walk also visits. So a walk replaces only a search that is late.
         return isOver() || (changesLeft < 0 && timed.isLate());
