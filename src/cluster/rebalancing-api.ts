@@ -19,7 +19,7 @@ export interface RebalancingApi {
   /** Merges two neighbours into one new partition, on the nodes of the first. */
   merge(partition: GroupId, other: GroupId): Promise<void>;
   /** Makes a node lead a partition from now on. Resolves when it does. */
-  transfer(partition: GroupId, node: string, deadlineMs: number): Promise<void>;
+  transfer(partition: GroupId, node: string, timeoutMs: number): Promise<void>;
   placementOf(partition: GroupId): Placement;
   /** Requests per second in the last seconds, of the partitions that this node leads. */
   readonly requestRates: ReadonlyMap<GroupId, number>;

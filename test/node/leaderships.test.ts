@@ -34,6 +34,28 @@ describe('leaderships', () => {
     assert.deepEqual(world.failures, []);
   });
 
+  for (const [workMs, expected] of [
+    [500, /"OK"/],
+    [20_000, /TRYAGAIN .* does not lead partition 1 yet/],
+  ] as const) {
+    it(`keep an operator waiting for at most two command timeouts, beside ${workMs} ms of long work`, async () => {
+      const { scene, leader, target, third } = await beforeTransfer();
+      const { time } = scene.cluster;
+      const { host } = scene.replicaAt(leader, 1).leadership.leaderState;
+      const operator = await scene.cluster.client(third);
+      const startMs = time.monotonicMs();
+      host.noteProgress();
+      operator.send('KAHUNA.CLUSTER', 'TRANSFER', '1', target);
+      while (operator.replies.length === 0) {
+        if (time.monotonicMs() - startMs < workMs) host.noteProgress();
+        await time.pass(100);
+      }
+      assert.ok(time.monotonicMs() - startMs <= 2 * host.commandTimeoutMs + 100);
+      assert.match(JSON.stringify(operator.replies[0]), expected);
+      await scene.close();
+    });
+  }
+
   it('go where an operator wants them, and stay there', async () => {
     const members = ['n1', 'n2', 'n3'];
     const world = new SmallCluster({ members });

@@ -110,8 +110,7 @@ export const PROCESS_FAULTS = [
       const { name } = strike.any();
       const group = random.pick(world.groups.slice(1));
       machine.boot?.enter(() => {
-        const deadlineMs = machine.monotonicMs() + 2_000;
-        running?.cluster.rebalancing.transfer(group, name, deadlineMs).then(strike.did, () => undefined);
+        running?.cluster.rebalancing.transfer(group, name, 2_000).then(strike.did, () => undefined);
       });
     },
   },

@@ -82,10 +82,8 @@ const transfer = sessionCommand({
   name: 'KAHUNA.CLUSTER|TRANSFER',
   summary: 'Transfers the leadership of a partition to a node, which remains the preferred leader after restarts.',
   args: [integer('partition'), text('node')],
-  run: (session, argv) => {
-    const deadlineMs = session.nowMs + session.commandTimeoutMs;
-    return okAfter(session.context.cluster.rebalancing.transfer(mustIntegerAt(argv, 2), textAt(argv, 3), deadlineMs));
-  },
+  run: ({ context: { cluster }, commandTimeoutMs }, argv) =>
+    okAfter(cluster.rebalancing.transfer(mustIntegerAt(argv, 2), textAt(argv, 3), commandTimeoutMs)),
 });
 
 const balance = sessionCommand({
