@@ -24,10 +24,6 @@ export class Pause {
     return this.isOnlyForSwitchover ? 'write' : this.#mode;
   }
 
-  get isByClient(): boolean {
-    return this.#mode !== 'none';
-  }
-
   get isOnlyForSwitchover(): boolean {
     return this.#isSwitchingOver && this.#mode === 'none';
   }
