@@ -138,7 +138,7 @@ export class Operations implements RebalancingApi {
   async transfer(partition: GroupId, name: string, timeoutMs: number): Promise<void> {
     const { clock, timers, leaderOf, lastProgressMs } = this.#host;
     const startMs = clock.monotonicMs();
-    // The leader stays for a command timeout after long work has made progress, which would use up the whole wait.
+    // The leader postpones a transfer for a command timeout after long work, which would use up the whole wait.
     const deadlineMs = (): number => startMs + (lastProgressMs(partition) + timeoutMs > startMs ? 2 : 1) * timeoutMs;
     let chosen: NodeId = 0;
     // A choice that is in the list already is written again: the leader tries again at each new list.

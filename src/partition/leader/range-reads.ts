@@ -42,7 +42,7 @@ const PINS_MAX = 4_096;
 const TOO_MANY_PINS = tryAgain(`a partition serves at most ${PINS_MAX} calls of KAHUNA.RANGE at once`);
 /** Applied log entries that pins may keep in memory. */
 const PINNED_BYTES_MAX = 64 * 1024 * 1024;
-/** Late reads of the history go on even if their clients have left, so a client that retries would pile them up. */
+/** A slow read of the history is late (timed-read.ts). It outlives its client, so retries would pile them up. */
 const LATE_READS_MAX = 16;
 const TOO_MANY_LATE = tryAgain(`a partition serves at most ${LATE_READS_MAX} slow calls of KAHUNA.RANGE at once`);
 
