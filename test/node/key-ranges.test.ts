@@ -195,7 +195,10 @@ describe('KAHUNA.RANGE', () => {
     const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}${LEFT}`);
 
     async function pageBeforeDeletion(slowDown: () => void): Promise<unknown> {
-      scene = await Scene.start(HISTORY);
+      scene = await Scene.start({ ...HISTORY, members: THREE });
+      // Only a node that has forwarded the request times it out.
+      const [leader] = scene.leadersOf(1);
+      scene.client = await scene.cluster.client(THREE.find((name) => name !== leader));
       await scene.ask(`MSET ${KEYS.join(' 1 ')} 1`);
       const [revision] = await range(...ALL);
       await scene.ask(`DEL ${KEYS[0]}`);
