@@ -158,9 +158,9 @@ function buildComponents(
   const remoteClients = new RemoteClients(cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {
     gate.update();
-    // Expiry continues during a switchover, because the partitions of this node also serve the other nodes.
-    cluster.pauseExpiry(pause.mode !== 'none' && !pause.isOnlyForSwitchover);
-    if (pause.mode === 'none') clients.resume('paused');
+    // A switchover holds only some requests of this node's clients. The checks hold those again, and expiry continues.
+    cluster.pauseExpiry(pause.isByClient);
+    if (!pause.isByClient) clients.resume('paused');
   });
   const gate: ServerGate = new ServerGate({ cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({

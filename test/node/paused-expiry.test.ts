@@ -34,19 +34,21 @@ describe('CLIENT PAUSE', () => {
     assert.equal(listener.take().length, 3);
   });
 
-  it('stops expiry, but a Sentinel switchover does not', async () => {
+  it('ends during a Sentinel switchover, which holds writes, but neither reads nor expiry', async () => {
     scene = await Scene.start();
     await scene.ask('SET unread v PX 500');
-    const restore = method(
-      Pause.prototype,
-      'begin',
-      () =>
-        function (this: Pause) {
-          this.holdForSwitchover(true);
-        },
-    );
-    await scene.ask('CLIENT PAUSE 5000 WRITE').finally(restore);
+    const [reader, writer] = [await scene.cluster.client('n1'), await scene.cluster.client('n1')];
+    const withSwitchover = (begin) =>
+      function (this: Pause, ...args) {
+        begin.apply(this, args);
+        this.holdForSwitchover(true);
+      };
+    const restore = method(Pause.prototype, 'begin', withSwitchover);
+    await scene.ask('CLIENT PAUSE 100 ALL').finally(restore);
+    reader.send('GET', 'other');
+    writer.send('SET', 'other', 'v');
     await scene.cluster.time.pass(600);
+    assert.deepEqual([reader.replies, writer.replies], [[null], []]);
     assert.equal(await expired(), 'expired_keys:1 expired_subkeys:0');
   });
 

@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
+import { PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS } from '../../src/server/limits.ts';
+import { switchOver } from '../../src/server/sentinel/switchover.ts';
+import { EPHEMERAL_DATABASE } from '../../src/values/value.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
 
@@ -351,6 +354,76 @@ describe('the sentinels of a cluster', () => {
       go.send('INCR', 'go');
       await closed;
       assert.deepEqual([scene.client.replies, go.replies, await askAt('n2', 'EXISTS go')], [[1], [], 0]);
+    });
+
+    /** Only the switchover: the node keeps its leadership, and closes no idle connection. */
+    const switchOverAtN1 = () => switchOver(scene.nodes.get('n1').server.context, 2_000, () => undefined);
+
+    for (const [library, leaves, expected] of [
+      ['ioredis', true, null],
+      ['node-redis', false, null],
+      ['go-redis', false, null],
+      ['ioredis', false, '1'],
+    ] as const) {
+      const whose = `${library} that ${leaves ? 'leaves' : 'stays'}`;
+      it(`${expected === null ? 'drop' : 'run'} a write that waits for its rate limit, from ${whose}`, async () => {
+        await begin();
+        const writer = scene.client;
+        await writer.call('CONFIG', 'SET', 'user-limits', 'default 0 0 1');
+        await scene.ask(`CLIENT SETINFO lib-name ${library}`);
+        writer.send('INCR', 'count');
+        await scene.cluster.time.pass(20);
+        const switched = switchOverAtN1();
+        await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS + 20);
+        if (leaves) writer.connection.end();
+        await scene.cluster.finished(switched);
+        await scene.cluster.time.pass(3_000);
+        assert.equal(await askAt('n2', 'GET count'), expected);
+      });
+    }
+
+    it('drop a waiting pipeline if it hides whether its client has left', async () => {
+      await begin();
+      await scene.lead('n2', 1);
+      const switched = switchOverAtN1();
+      await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS);
+      scene.isolate('n1');
+      // The write waits for the read, because they are in different storage classes.
+      const requests = ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'];
+      for (const words of [...requests, ...Array(2).fill(`ECHO ${'x'.repeat(PACED_BYTES_MAX)}`)])
+        scene.client.send(...words.split(' '));
+      await scene.cluster.time.pass(20);
+      scene.client.connection.end();
+      await scene.cluster.finished(switched);
+      await scene.heal();
+      await scene.cluster.time.pass(3_000);
+      assert.equal(await askAt('n2', 'GET count'), null);
+    });
+
+    it('answer a read of go-redis, but drop the write behind it', async () => {
+      await begin();
+      await scene.ask('CLIENT SETINFO lib-name go-redis');
+      await scene.lead('n2', 1);
+      const switched = switchOverAtN1();
+      await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS);
+      scene.isolate('n1');
+      scene.client.send('GET', 'other');
+      scene.client.send('INCR', 'count');
+      await scene.cluster.finished(switched);
+      await scene.heal();
+      await scene.cluster.time.pass(3_000);
+      assert.deepEqual([await askAt('n2', 'GET count'), scene.client.replies], [null, [null]]);
+    });
+
+    it('renew a lock at once, because a renewal may run twice', async () => {
+      await begin();
+      const token = await scene.ask('KAHUNA.LOCK ACQUIRE job me PX 200');
+      const switched = switchOverAtN1();
+      for (let i = 0; i < 5; i++) {
+        await scene.cluster.time.pass(150);
+        assert.equal(await scene.ask('KAHUNA.LOCK EXTEND job me PX 200'), token);
+      }
+      await scene.cluster.finished(switched);
     });
   });
 

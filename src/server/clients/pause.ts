@@ -24,6 +24,10 @@ export class Pause {
     return this.isOnlyForSwitchover ? 'write' : this.#mode;
   }
 
+  get isByClient(): boolean {
+    return this.#mode !== 'none';
+  }
+
   get isOnlyForSwitchover(): boolean {
     return this.#isSwitchingOver && this.#mode === 'none';
   }

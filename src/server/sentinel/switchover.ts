@@ -40,10 +40,17 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
 
   appointSuccessor();
   await sleep(platform, Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
-  for (const session of [...clients.all()]) if (mayAbortLater(session)) session.shut();
+  for (const session of [...clients.all()]) if (mayRepeatRequests(session)) session.endAfterReplies();
   pause.holdForSwitchover(false);
   // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
   await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
+}
+
+/** A write may wait for admission or a rate limit before it reaches the pause, so any waiting request counts as held. */
+function mayRepeatRequests(session: Session): boolean {
+  const { isClusterClient, openTransaction, hasWaitingRequest, mayHaveLeft } = session;
+  if (isClusterClient || openTransaction !== null || isOperator(session)) return false;
+  return (hasWaitingRequest && mayHaveLeft) || mayAbortLater(session);
 }
 
 /**
@@ -51,10 +58,10 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
  * node-redis after it has asked a sentinel again. Their Sentinel clients repeat a request that has not run by themselves.
  */
 function mayAbortLater(session: Session): boolean {
-  const { libraryName, isClusterClient, isHeldByPause, hasUnanswered, openTransaction } = session;
-  if (isClusterClient || hasUnanswered || isOperator(session)) return false;
-  // A transaction is bound to its connection. Only one whose EXEC is held can be repeated as a whole.
-  if (openTransaction !== null || (isWithinSomething(session) && !isHeldByPause)) return false;
-  // An idle connection of node-redis may be the one on which it asks, or follows the events.
-  return libraryName.startsWith('go-redis') || (libraryName.startsWith('node-redis') && isHeldByPause);
+  const { libraryName, isBlocked, hasWaitingRequest, hasUnanswered } = session;
+  if (isBlocked) return false;
+  if (hasWaitingRequest) return libraryName.startsWith('go-redis') || libraryName.startsWith('node-redis');
+  // An idle connection of node-redis may be the one on which it asks, or follows the events. A transaction is bound to
+  // its connection, and can be repeated as a whole only if it is held.
+  return libraryName.startsWith('go-redis') && !hasUnanswered && !isWithinSomething(session);
 }

@@ -130,10 +130,14 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return this.#input.reader.bufferedBytes;
   }
 
-  /** The time since the client's last bytes if its socket is not read or has ended; otherwise 0. */
+  /** Its socket has ended, or is not read, which would hide its end. */
+  get mayHaveLeft(): boolean {
+    return this.#input.isReadPaused || this.#isPeerDone;
+  }
+
+  /** The time since the client's last bytes if it may have left; otherwise 0. */
   get unheardMs(): number {
-    const isReading = !this.#input.isReadPaused && !this.#isPeerDone;
-    return isReading ? 0 : this.context.platform.clock.monotonicMs() - this.lastActiveMs;
+    return this.mayHaveLeft ? this.context.platform.clock.monotonicMs() - this.lastActiveMs : 0;
   }
 
   /** Everything that the node holds for the client. */
@@ -212,6 +216,11 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   /** Its next command waits for the end of CLIENT PAUSE. */
   get isHeldByPause(): boolean {
     return this.#stalls.has(STALL.paused);
+  }
+
+  /** A request has arrived, and waits for its dispatch for any reason. */
+  get hasWaitingRequest(): boolean {
+    return this.#input.hasRequests && !this.#input.isEmpty;
   }
 
   /** True if no command is pending, waiting or blocked: an idle client may be closed. */
