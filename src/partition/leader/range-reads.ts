@@ -208,13 +208,9 @@ export class RangeReads {
   }
 
   #read(request: PartRequest, given: Pick<RangeSource, 'snapshot' | 'isOver'>, old: OldVersions): Promise<RangePart> {
-    const { data, reader, appliedState: state, slots, clock, commandTimeoutMs } = this.#host;
-    const startTimer = (timeoutShare: number): (() => boolean) => {
-      const untilMs = clock.monotonicMs() + timeoutShare * commandTimeoutMs;
-      return () => clock.monotonicMs() > untilMs;
-    };
+    const { data, reader, appliedState: state, slots } = this.#host;
     const source = { ...given, state, slots: { ...slots }, slotOf: slotOfKey, cache: this.#parts.view.residents };
-    return new PartReader({ ...source, indexes: data.indexes, reader, old, startTimer }, request).read();
+    return new PartReader({ ...source, indexes: data.indexes, reader, old, host: this.#host }, request).read();
   }
 
   /** False if the change index does not cover the interval, or if a walk of the partition costs less. */

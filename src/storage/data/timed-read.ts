@@ -9,9 +9,18 @@ import type { DataSnapshot, RecordSource } from './types.ts';
 /** The share of the command timeout after which a read is late. */
 const TIMEOUT_SHARE = 1 / 4;
 
-interface TimedReadHost {
+export interface TimerHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly commandTimeoutMs: number;
+}
+
+/** Returns a function that is true once this share of the command timeout has passed. */
+export function startTimer({ clock, commandTimeoutMs }: TimerHost, timeoutShare = TIMEOUT_SHARE): () => boolean {
+  const lateMs = clock.monotonicMs() + timeoutShare * commandTimeoutMs;
+  return () => clock.monotonicMs() >= lateMs;
+}
+
+interface TimedReadHost extends TimerHost {
   /** False once leadership is lost. The read may go on, but says nothing about the next leader. */
   readonly isActive: boolean;
   noteProgress(): void;
@@ -19,16 +28,14 @@ interface TimedReadHost {
 
 /** A read that begins now. */
 export class TimedRead {
+  /** A read that can end its page early should do so once it is late. */
+  readonly isLate: () => boolean;
   readonly #host: TimedReadHost;
-  readonly #lateMs: number;
 
   constructor(host: TimedReadHost) {
     this.#host = host;
-    this.#lateMs = host.clock.monotonicMs() + host.commandTimeoutMs * TIMEOUT_SHARE;
+    this.isLate = startTimer(host);
   }
-
-  /** A read that can end its page early should do so once it is late. */
-  readonly isLate = (): boolean => this.#host.clock.monotonicMs() >= this.#lateMs;
 
   /** The source through which the read reports its progress. */
   source(source: RecordSource): RecordSource {

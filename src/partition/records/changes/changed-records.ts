@@ -11,7 +11,6 @@
  */
 import type { Slot, Timestamp } from '../../../base/ids.ts';
 import { latin1Of } from '../../../base/latin1.ts';
-import type { Clock } from '../../../base/platform.ts';
 import { slotOfRecord } from '../../../storage/data/keys.ts';
 import {
   ENTRIES_PER_LISTED_RECORD,
@@ -20,6 +19,7 @@ import {
 } from '../../../storage/data/listed-iterator.ts';
 import { MvccIterator, type VersionPages } from '../../../storage/data/mvcc-iterator.ts';
 import type { Selector } from '../../../storage/data/selectors.ts';
+import { startTimer, type TimerHost } from '../../../storage/data/timed-read.ts';
 import type { ChangeReader, RecordSource } from '../../../storage/data/types.ts';
 import { countBelow } from '../../../values/collections/name-ranges.ts';
 import type { PastSource } from '../past/past-source.ts';
@@ -45,10 +45,8 @@ export interface ListWanted {
   readonly changesMax?: number;
 }
 
-interface ListsHost {
+interface ListsHost extends TimerHost {
   readonly data: { readonly changeIndex: ChangeReader };
-  readonly clock: Pick<Clock, 'monotonicMs'>;
-  readonly commandTimeoutMs: number;
 }
 
 export class ChangedRecords {
@@ -137,11 +135,10 @@ export class ChangeLists {
   async #list(wanted: ListWanted): Promise<ChangedRecords> {
     const { after, upTo, slots, select, changesMax = Number.POSITIVE_INFINITY } = wanted;
     const keys = new BoundedKeys(slots, this.#limits);
-    const { data, clock, commandTimeoutMs } = this.#host;
     // Otherwise a long interval would miss the deadline of its first page, on every attempt.
-    const untilMs = clock.monotonicMs() + commandTimeoutMs / 4;
+    const isLate = startTimer(this.#host);
     let changeCount = 0;
-    const isComplete = await data.changeIndex.read({
+    const isComplete = await this.#host.data.changeIndex.read({
       after,
       upTo,
       slots,
@@ -149,7 +146,7 @@ export class ChangeLists {
         changeCount++;
         if (keys.covers(key) && (select?.(key) ?? null) === null) keys.add(key);
       },
-      isStopped: () => changeCount > changesMax || clock.monotonicMs() > untilMs,
+      isStopped: () => changeCount > changesMax || isLate(),
     });
     return isComplete ? keys.finish() : new ChangedRecords(slots, null);
   }

@@ -21,6 +21,7 @@ import { decodeRecordKey, encodeRecordKey, slotRange } from '../../../storage/da
 import type { MvccIterator, Query } from '../../../storage/data/mvcc-iterator.ts';
 import { PREFETCH_COUNT } from '../../../storage/data/prefetcher.ts';
 import { selectKeys } from '../../../storage/data/selectors.ts';
+import { startTimer, type TimerHost } from '../../../storage/data/timed-read.ts';
 import type { OpenedRecord } from '../../../storage/data/types.ts';
 import { HistoryGone } from '../../../storage/data/versions.ts';
 import { decodeKeyRecord, ValueAssembly } from '../../../values/codec.ts';
@@ -38,9 +39,8 @@ import { bytesOfEntry, type PartRequest, type RangeEntry, type RangePart } from 
 const NOT_INDEXED = tryAgain('the index of names is being built; KAHUNA.SCAN needs no index');
 /** Point reads between two ticks of the event loop. */
 const READS_PER_STEP = 256;
-/** Shares of the command timeout: for a walk in place of the index of names, and then for reading the records. */
+/** The share of the command timeout for a walk in place of the index of names. */
 const WALK_TIMEOUT_SHARE = 1 / 2;
-const RECORDS_TIMEOUT_SHARE = 1 / 4;
 
 /** What the present records and their index do not tell about the timestamp. */
 export interface OldVersions {
@@ -58,8 +58,7 @@ export interface RangeSource extends PastSource {
   readonly old: OldVersions;
   /** The leader's keys in memory, none of which is flushed. */
   readonly cache: { peek(namespace: Namespace, key: string): { value: unknown; version: Timestamp } | undefined };
-  /** Returns a function that is true once this share of the command timeout has passed. */
-  readonly startTimer: (timeoutShare: number) => () => boolean;
+  readonly host: TimerHost;
   /** True once nobody needs the answer any more. Throws ReplyError if the read may not go on. */
   readonly isOver: () => boolean;
 }
@@ -76,7 +75,7 @@ export class PartReader {
 
   /** Rejects with HistoryGone, ReplyError or 'DATA_DAMAGED'. */
   async read(): Promise<RangePart> {
-    const { state, slots, reader, startTimer } = this.#source;
+    const { state, slots, reader, host } = this.#source;
     const { at, database, bytesMax } = this.#request;
     const namespace = namespaceAt(state.databases, state.databases.namespaces[database] ?? database, at);
     if (namespace === null) throw new HistoryGone(at, state.databases.earlierSwap);
@@ -87,7 +86,7 @@ export class PartReader {
       recordKey: encodeRecordKey(slotOfKey(key), namespace, key),
       cached: this.#cachedEntry(namespace, key),
     }));
-    const isLate = startTimer(RECORDS_TIMEOUT_SHARE);
+    const isLate = startTimer(host);
     const entries: RangeEntry[] = [];
     let bytes = 0;
     for (const [i, { key, recordKey, cached }] of keys.entries()) {
@@ -106,7 +105,7 @@ export class PartReader {
   }
 
   async #findNames(namespace: Namespace, deadUpTo: Timestamp): Promise<FirstNames> {
-    const { indexes, slots, old, startTimer, isOver } = this.#source;
+    const { indexes, slots, old, host, isOver } = this.#source;
     const { range, namesMax } = this.#request;
     const names = new FirstNames(range, namesMax);
     const { isReverse } = range;
@@ -125,7 +124,7 @@ export class PartReader {
     }
     const knowsChanges = await old.addChanged(namespace, names);
     // Only a missing index is a reason to give up: a later attempt may find it built, but would find no fewer changes.
-    if (page === null) await this.#walk(namespace, deadUpTo, names, startTimer(WALK_TIMEOUT_SHARE));
+    if (page === null) await this.#walk(namespace, deadUpTo, names, startTimer(host, WALK_TIMEOUT_SHARE));
     else if (!knowsChanges) await this.#walk(namespace, deadUpTo, names, isOver);
     return names;
   }
