@@ -165,6 +165,9 @@ function buildComponents(
   const gate: ServerGate = new ServerGate({ cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({
     ...options,
+    thawing: () => {
+      for (const session of clients.all()) session.holdForThaw();
+    },
     outlasted: () => server.sentinel.dropClients(),
     thawed: () => clients.resume('thawing'),
   });

@@ -57,6 +57,13 @@ describe('the sentinels of a cluster', () => {
     for (const other of THREE) if (other !== name) scene.cluster.network.reset(name, other);
   }
 
+  /** Its INCR waits for the reply to an earlier request, and the rest is so long that the node stops reading. */
+  function sendWaitingPipeline(): void {
+    const requests = ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'];
+    for (const words of [...requests, ...Array(2).fill(`ECHO ${'x'.repeat(PACED_BYTES_MAX)}`)])
+      scene.client.send(...words.split(' '));
+  }
+
   async function shutDown(name: string): Promise<void> {
     await scene.cluster.finished(scene.nodes.get(name).close(10_000));
     scene.nodes.delete(name);
@@ -388,10 +395,7 @@ describe('the sentinels of a cluster', () => {
       const switched = switchOverAtN1();
       await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS);
       scene.isolate('n1');
-      // The write waits for the read, because they are in different storage classes.
-      const requests = ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'];
-      for (const words of [...requests, ...Array(2).fill(`ECHO ${'x'.repeat(PACED_BYTES_MAX)}`)])
-        scene.client.send(...words.split(' '));
+      sendWaitingPipeline();
       await scene.cluster.time.pass(20);
       scene.client.connection.end();
       await scene.cluster.finished(switched);
@@ -458,6 +462,19 @@ describe('the sentinels of a cluster', () => {
       await time.pass(500);
       assert.deepEqual([await askAt('n2', 'GET k'), await askAt('n2', 'LLEN jobs')], ['new', 1]);
       assert.deepEqual(scene.client.take(), [1]);
+    });
+
+    it('run no more of a long pipeline whose client has left', async () => {
+      const { network, time } = scene.cluster;
+      scene.isolate('n1');
+      sendWaitingPipeline();
+      await time.pass(20);
+      scene.client.connection.end();
+      await until(() => scene.leadersOf(1).some((name) => name !== 'n1'));
+      jumpedMs = 600;
+      network.healAll();
+      await time.pass(3_000);
+      assert.equal(await askAt('n2', 'GET count'), null);
     });
 
     it('close connections without an error if their requests have timed out', async () => {

@@ -19,6 +19,8 @@ export interface FreezeWatchHost {
   readonly settings: Settings;
   readonly cluster: Pick<Cluster, 'nodes' | 'delayRetries'>;
   readonly log: Logger;
+  /** The freeze has ended, and the sessions must hold their requests. */
+  readonly thawing: () => void;
   /** The freeze was longer than `command-timeout`, so the requests from before it can only fail. */
   readonly outlasted: () => void;
   /** Held requests may run again. */
@@ -69,7 +71,7 @@ export class FreezeWatch {
   }
 
   #thaw(frozenMs: number): void {
-    const { platform, settings, cluster, log, outlasted, thawed } = this.#host;
+    const { platform, settings, cluster, log, thawing, outlasted, thawed } = this.#host;
     log.warn('the process was frozen; requests of clients that have left are dropped', {
       frozenMs: Math.round(frozenMs),
     });
@@ -80,6 +82,7 @@ export class FreezeWatch {
       this.#watch();
       thawed();
     });
+    thawing();
     if (frozenMs >= settings.values['command-timeout']) outlasted();
   }
 }

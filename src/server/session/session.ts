@@ -240,7 +240,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     if (context.freezeWatch.isThawing(this.nowMs)) {
       // The end of a long freeze closes connections.
       if (this.isClosed) return;
-      this.#stalls.add(STALL.thawing);
+      this.holdForThaw();
     }
     this.#feed(chunk);
   }
@@ -339,6 +339,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   unstall(reason: number): void {
     this.#stalls.lift(reason);
+  }
+
+  /** A session that was only slowed down reads its socket again, because the end of the connection may be in it. */
+  holdForThaw(): void {
+    this.#stalls.add(STALL.thawing);
+    this.#adjustReading();
   }
 
   /** Keeps the request until the session resumes; then it is dispatched first. */
@@ -474,7 +480,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     }
     this.#replies.flush();
     // A client that does not read may still be writing its pipeline.
-    if (this.#input.isReadPaused) this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
+    if (this.#input.isReadPaused) this.#adjustReading();
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
@@ -503,8 +509,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
+    this.#adjustReading();
     this.tellMemory();
+  }
+
+  #adjustReading(): void {
+    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
   }
 
   /** Cheap enough for each chunk of input and each tick, not for each command. */
