@@ -112,7 +112,8 @@ export class RequestChecks {
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { pause } = this.#context;
     if (pause.mode === 'all') return true;
-    if (pause.isOnlyForSwitchover && passesSwitchover(session, entry)) return false;
+    // No client repeats an open transaction, and the requests that a switchover waits for may need its locks.
+    if (pause.isOnlyForSwitchover && (session.isClusterClient || session.openTransaction !== null)) return false;
     const isWrite = (call: Request): boolean =>
       call.entry.spec.mayReplicate || mayWrite(this.#context, call.entry, call.argv);
     if ((entry.bits & ENTRY.exec) !== 0) return session.transaction?.queued.some(isWrite) === true;
@@ -142,14 +143,6 @@ function rightsRefusal(session: Session, { entry, argv }: Request, gate: number)
 function subscriberRefusal(session: Session, { entry }: Request, gate: number): ErrorReply | null {
   const isSubscribed = (gate & GATE.subscribed) !== 0 && session.protocol === 2;
   return isSubscribed && entry.session?.runsWhileSubscribed !== true ? onlySubscribeAllowed(entry.fullName) : null;
-}
-
-/**
- * No client repeats an open transaction, and the requests that a switchover waits for may need its locks. A renewal may
- * run twice, and its lease could end while it waits.
- */
-function passesSwitchover({ isClusterClient, openTransaction }: Session, { data }: CommandEntry): boolean {
-  return isClusterClient || openTransaction !== null || data?.lease?.verb === 'EXTEND';
 }
 
 function isEarlyInMulti(session: Session, { bits, session: own }: CommandEntry, argv: readonly Buffer[]): boolean {

@@ -158,18 +158,16 @@ function buildComponents(
   const remoteClients = new RemoteClients(cluster.peerClients, clients, () => server);
   const pause = new Pause(platform.clock, platform.timers, () => {
     gate.update();
-    // A switchover holds only some requests of this node's clients. The checks hold those again, and expiry continues.
-    cluster.pauseExpiry(pause.isByClient);
-    if (!pause.isByClient) clients.resume('paused');
+    // A switchover does not stop expiry, because the partitions of this node also serve the other nodes.
+    cluster.pauseExpiry(pause.hasClientPause);
+    // During a switchover, request-checks.ts holds the resumed writes again.
+    if (!pause.hasClientPause) clients.resumePaused();
   });
   const gate: ServerGate = new ServerGate({ cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({
     ...options,
-    thawing: () => {
-      for (const session of clients.all()) session.holdForThaw();
-    },
+    clients,
     outlasted: () => server.sentinel.dropClients(),
-    thawed: () => clients.resume('thawing'),
   });
   const table = new CommandTable(options.dataCommands, sessionCommands);
   const users = new Users({

@@ -2,13 +2,21 @@
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
-import { PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS } from '../../src/server/limits.ts';
+import { HELD_BYTES_MAX, PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS } from '../../src/server/limits.ts';
 import { switchOver } from '../../src/server/sentinel/switchover.ts';
 import { EPHEMERAL_DATABASE } from '../../src/values/value.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
 
 const ASK = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster';
+/** The node stops reading a long pipeline while it waits, and cannot read a huge one ahead at all. */
+const PIPELINES = [
+  { whose: 'a short pipeline whose client stays', paddingBytes: 0, leaves: false, count: '1' },
+  { whose: 'a short pipeline whose client has left', paddingBytes: 0, leaves: true, count: null },
+  { whose: 'a long pipeline whose client stays', paddingBytes: 2 * PACED_BYTES_MAX, leaves: false, count: '1' },
+  { whose: 'a long pipeline whose client has left', paddingBytes: 2 * PACED_BYTES_MAX, leaves: true, count: null },
+  { whose: 'a huge pipeline whose client has left', paddingBytes: HELD_BYTES_MAX + 2, leaves: true, count: null },
+];
 
 describe('the sentinels of a cluster', () => {
   let scene: Scene;
@@ -57,11 +65,12 @@ describe('the sentinels of a cluster', () => {
     for (const other of THREE) if (other !== name) scene.cluster.network.reset(name, other);
   }
 
-  /** Its INCR waits for the reply to an earlier request, and the rest is so long that the node stops reading. */
-  function sendWaitingPipeline(): void {
-    const requests = ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'];
-    for (const words of [...requests, ...Array(2).fill(`ECHO ${'x'.repeat(PACED_BYTES_MAX)}`)])
+  /** Its INCR waits for the replies to earlier requests, because the storage class changes between them. */
+  function sendWaitingPipeline(paddingBytes: number, leaves: boolean): void {
+    for (const words of ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'])
       scene.client.send(...words.split(' '));
+    for (let i = 0; i < 2; i++) scene.client.send('ECHO', 'x'.repeat(paddingBytes / 2));
+    if (leaves) scene.client.connection.end();
   }
 
   async function shutDown(name: string): Promise<void> {
@@ -389,46 +398,52 @@ describe('the sentinels of a cluster', () => {
       });
     }
 
-    it('drop a waiting pipeline if it hides whether its client has left', async () => {
-      await begin();
+    /** Sends requests while n1 cannot reach the leader, so that they still wait when the switchover ends. */
+    async function switchOverDuring(send: () => void): Promise<void> {
       await scene.lead('n2', 1);
       const switched = switchOverAtN1();
       await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS);
       scene.isolate('n1');
-      sendWaitingPipeline();
-      await scene.cluster.time.pass(20);
-      scene.client.connection.end();
+      send();
       await scene.cluster.finished(switched);
       await scene.heal();
       await scene.cluster.time.pass(3_000);
-      assert.equal(await askAt('n2', 'GET count'), null);
+    }
+
+    for (const { whose, paddingBytes, leaves, count } of PIPELINES.filter((one) => one.paddingBytes < HELD_BYTES_MAX)) {
+      // Only after a freeze does the node read a long pipeline ahead.
+      const expected = paddingBytes === 0 ? count : null;
+      it(`${expected === null ? 'drop' : 'run'} the rest of ${whose}`, async () => {
+        await begin();
+        await switchOverDuring(() => sendWaitingPipeline(paddingBytes, leaves));
+        assert.equal(await askAt('n2', 'GET count'), expected);
+      });
+    }
+
+    it('run the pipeline of a cluster client that has finished sending', async () => {
+      await begin();
+      for (const session of scene.nodes.get('n1').server.context.clients.all()) session.isClusterClient = true;
+      await switchOverDuring(() => sendWaitingPipeline(0, true));
+      assert.equal(await askAt('n2', 'GET count'), '1');
     });
 
-    it('answer a read of go-redis, but drop the write behind it', async () => {
-      await begin();
-      await scene.ask('CLIENT SETINFO lib-name go-redis');
-      await scene.lead('n2', 1);
-      const switched = switchOverAtN1();
-      await scene.cluster.time.pass(SENTINEL_READ_REPLIES_MS);
-      scene.isolate('n1');
-      scene.client.send('GET', 'other');
-      scene.client.send('INCR', 'count');
-      await scene.cluster.finished(switched);
-      await scene.heal();
-      await scene.cluster.time.pass(3_000);
-      assert.deepEqual([await askAt('n2', 'GET count'), scene.client.replies], [null, [null]]);
-    });
-
-    it('renew a lock at once, because a renewal may run twice', async () => {
-      await begin();
-      const token = await scene.ask('KAHUNA.LOCK ACQUIRE job me PX 200');
-      const switched = switchOverAtN1();
-      for (let i = 0; i < 5; i++) {
-        await scene.cluster.time.pass(150);
-        assert.equal(await scene.ask('KAHUNA.LOCK EXTEND job me PX 200'), token);
-      }
-      await scene.cluster.finished(switched);
-    });
+    for (const [before, during] of [
+      [[], ['GET other']],
+      [[], ['GET other', 'INCR count']],
+      [['BLPOP other 1'], ['INCR count']],
+    ]) {
+      it(`answer only the first of ${[...before, ...during].join(', ')} from go-redis, and close`, async () => {
+        await begin();
+        await scene.ask('CLIENT SETINFO lib-name go-redis');
+        const send = (requests) => {
+          for (const words of requests) scene.client.send(...words.split(' '));
+        };
+        send(before);
+        await switchOverDuring(() => send(during));
+        const { replies, isClosed } = scene.client;
+        assert.deepEqual([await askAt('n2', 'GET count'), replies.length, isClosed], [null, 1, true]);
+      });
+    }
   });
 
   describe('after the master was frozen', () => {
@@ -464,16 +479,26 @@ describe('the sentinels of a cluster', () => {
       assert.deepEqual(scene.client.take(), [1]);
     });
 
-    it('run no more of a long pipeline whose client has left', async () => {
-      const { network, time } = scene.cluster;
-      scene.isolate('n1');
-      sendWaitingPipeline();
-      await time.pass(20);
-      scene.client.connection.end();
-      await until(() => scene.leadersOf(1).some((name) => name !== 'n1'));
+    for (const { whose, paddingBytes, leaves, count } of PIPELINES) {
+      it(`${count === null ? 'drop' : 'run'} the rest of ${whose}`, async () => {
+        scene.isolate('n1');
+        sendWaitingPipeline(paddingBytes, leaves);
+        await until(() => scene.leadersOf(1).some((name) => name !== 'n1'));
+        jumpedMs = 600;
+        scene.cluster.network.healAll();
+        await scene.cluster.time.pass(3_000);
+        assert.equal(await askAt('n2', 'GET count'), count);
+      });
+    }
+
+    it('notice the freeze before a reply lets a pipeline continue', async () => {
+      await scene.lead('n2', 1);
+      const { stats } = scene.nodes.get('n1').server.context;
+      const bytesBefore = stats.inputBytes;
+      sendWaitingPipeline(2 * PACED_BYTES_MAX, true);
+      await until(() => stats.inputBytes > bytesBefore + PACED_BYTES_MAX);
       jumpedMs = 600;
-      network.healAll();
-      await time.pass(3_000);
+      await scene.cluster.time.pass(1_000);
       assert.equal(await askAt('n2', 'GET count'), null);
     });
 

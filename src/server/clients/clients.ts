@@ -76,9 +76,8 @@ export class Clients {
     return count;
   }
 
-  /** Resumes the sessions that were stopped for this reason. */
-  resume(reason: 'paused' | 'thawing'): void {
-    for (const session of this.#sessions.values()) session.unstall(STALL[reason]);
+  resumePaused(): void {
+    for (const session of this.#sessions.values()) session.unstall(STALL.paused);
   }
 
   /**

@@ -24,7 +24,7 @@ export class Pause {
     return this.isOnlyForSwitchover ? 'write' : this.#mode;
   }
 
-  get isByClient(): boolean {
+  get hasClientPause(): boolean {
     return this.#mode !== 'none';
   }
 

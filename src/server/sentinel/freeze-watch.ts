@@ -4,7 +4,7 @@
  * to the new leader, an old SET would overwrite a later one, and a BRPOP would take a job that nobody receives.
  *
  * So after a freeze the node reads its sockets for a moment without running or repeating any request. A connection that
- * ends in this time is dropped with its requests, none of which has been acknowledged. The others continue.
+ * has ended by then, or has too much input to tell, is dropped with its unanswered requests. The others continue.
  *
  * Hot path: sessions call `isThawing` for each chunk of input (bench: compat/bench, GET and SET).
  */
@@ -19,12 +19,9 @@ export interface FreezeWatchHost {
   readonly settings: Settings;
   readonly cluster: Pick<Cluster, 'nodes' | 'delayRetries'>;
   readonly log: Logger;
-  /** The freeze has ended, and the sessions must hold their requests. */
-  readonly thawing: () => void;
+  readonly clients: { all(): Iterable<{ beginThaw(): void; endThaw(): void }> };
   /** The freeze was longer than `command-timeout`, so the requests from before it can only fail. */
   readonly outlasted: () => void;
-  /** Held requests may run again. */
-  readonly thawed: () => void;
 }
 
 export class FreezeWatch {
@@ -71,7 +68,7 @@ export class FreezeWatch {
   }
 
   #thaw(frozenMs: number): void {
-    const { platform, settings, cluster, log, thawing, outlasted, thawed } = this.#host;
+    const { platform, settings, cluster, log, clients, outlasted } = this.#host;
     log.warn('the process was frozen; requests of clients that have left are dropped', {
       frozenMs: Math.round(frozenMs),
     });
@@ -80,9 +77,9 @@ export class FreezeWatch {
     cluster.delayRetries(THAW_MS);
     this.#timer = platform.timers.after(THAW_MS, () => {
       this.#watch();
-      thawed();
+      for (const session of [...clients.all()]) session.endThaw();
     });
-    thawing();
+    for (const session of [...clients.all()]) session.beginThaw();
     if (frozenMs >= settings.values['command-timeout']) outlasted();
   }
 }

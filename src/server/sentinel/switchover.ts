@@ -7,7 +7,10 @@
  * 1. The master holds new writes back, like CLIENT PAUSE WRITE, and answers the requests that it has begun.
  * 2. It gives the clients time to read these replies, and only then appoints its successor.
  * 3. It gives the clients time to leave. The held writes of a connection that ends never run.
- * 4. It runs the writes of the remaining clients, which follow no events, and would get an error otherwise.
+ * 4. It closes the connections whose clients may still repeat their requests. It runs the writes of the remaining
+ *    clients, which follow no events, and would get an error otherwise.
+ *
+ * Even EXTEND is held: it may run twice, but a late one could shorten a lease that its holder has since extended.
  */
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -58,10 +61,9 @@ function mayRepeatRequests(session: Session): boolean {
  * node-redis after it has asked a sentinel again. Their Sentinel clients repeat a request that has not run by themselves.
  */
 function mayAbortLater(session: Session): boolean {
-  const { libraryName, isBlocked, hasWaitingRequest, hasUnanswered } = session;
-  if (isBlocked) return false;
+  const { libraryName, hasWaitingRequest } = session;
   if (hasWaitingRequest) return libraryName.startsWith('go-redis') || libraryName.startsWith('node-redis');
   // An idle connection of node-redis may be the one on which it asks, or follows the events. A transaction is bound to
   // its connection, and can be repeated as a whole only if it is held.
-  return libraryName.startsWith('go-redis') && !hasUnanswered && !isWithinSomething(session);
+  return libraryName.startsWith('go-redis') && !isWithinSomething(session);
 }

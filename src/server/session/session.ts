@@ -213,7 +213,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return this.replicaWait !== null || this.blockedWork !== null;
   }
 
-  /** Its next command waits for the end of CLIENT PAUSE. */
+  /** Its next command waits for the end of CLIENT PAUSE or of a switchover. */
   get isHeldByPause(): boolean {
     return this.#stalls.has(STALL.paused);
   }
@@ -240,7 +240,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     if (context.freezeWatch.isThawing(this.nowMs)) {
       // The end of a long freeze closes connections.
       if (this.isClosed) return;
-      this.holdForThaw();
+      this.beginThaw();
     }
     this.#feed(chunk);
   }
@@ -342,9 +342,15 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   /** A session that was only slowed down reads its socket again, because the end of the connection may be in it. */
-  holdForThaw(): void {
+  beginThaw(): void {
     this.#stalls.add(STALL.thawing);
-    this.#adjustReading();
+    if (this.#isPeerDone) this.kill();
+    else this.#adjustReading();
+  }
+
+  endThaw(): void {
+    if (this.mayHaveLeft) this.kill();
+    else this.unstall(STALL.thawing);
   }
 
   /** Keeps the request until the session resumes; then it is dispatched first. */
@@ -476,7 +482,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.#replies.renewShare();
     if (this.#stalls.isEmpty && !this.#isEnding && this.#input.hasRequests) {
       this.nowMs = this.context.platform.clock.monotonicMs();
-      this.#feed(null);
+      if (!this.context.freezeWatch.isThawing(this.nowMs)) this.#feed(null);
     }
     this.#replies.flush();
     // A client that does not read may still be writing its pipeline.
