@@ -65,10 +65,10 @@ describe('the sentinels of a cluster', () => {
     for (const other of THREE) if (other !== name) scene.cluster.network.reset(name, other);
   }
 
-  /** Its INCR waits for the replies to earlier requests, because the storage class changes between them. */
+  /** The pipeline waits for replies before and after its INCR, because the storage class changes there. */
   function sendWaitingPipeline(paddingBytes: number, leaves: boolean): void {
-    for (const words of ['GET other', `SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0', 'INCR count'])
-      scene.client.send(...words.split(' '));
+    const detour = [`SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0'];
+    for (const words of ['GET other', ...detour, 'INCR count', ...detour]) scene.client.send(...words.split(' '));
     for (let i = 0; i < 2; i++) scene.client.send('ECHO', 'x'.repeat(paddingBytes / 2));
     if (leaves) scene.client.connection.end();
   }
@@ -491,9 +491,25 @@ describe('the sentinels of a cluster', () => {
       });
     }
 
+    it('cancel the requests of a client that had left before, ahead of their next attempt', async () => {
+      const { clients, freezeWatch, platform } = scene.nodes.get('n1').server.context;
+      scene.isolate('n1');
+      scene.client.send('INCR', 'count');
+      scene.client.connection.end();
+      await scene.cluster.time.pass(20);
+      const session = [...clients.all()].find(({ hasUnanswered }) => hasUnanswered);
+      jumpedMs = 600;
+      assert.deepEqual([freezeWatch.isThawing(platform.clock.monotonicMs()), session.isClosed], [true, true]);
+    });
+
     it('notice the freeze before a reply lets a pipeline continue', async () => {
       await scene.lead('n2', 1);
-      const { stats } = scene.nodes.get('n1').server.context;
+      await scene.cluster.time.pass(1_000);
+      const { stats, freezeWatch } = scene.nodes.get('n1').server.context;
+      // The first ephemeral read is slow, and the timer of the watch must not come before the pipeline's INCR.
+      for (const words of [`SELECT ${EPHEMERAL_DATABASE}`, 'GET other', 'SELECT 0']) await scene.ask(words);
+      freezeWatch.stop();
+      freezeWatch.start();
       const bytesBefore = stats.inputBytes;
       sendWaitingPipeline(2 * PACED_BYTES_MAX, true);
       await until(() => stats.inputBytes > bytesBefore + PACED_BYTES_MAX);
