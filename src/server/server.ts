@@ -161,7 +161,7 @@ function buildComponents(
     // A switchover does not stop expiry, because the partitions of this node also serve the other nodes.
     cluster.pauseExpiry(pause.hasClientPause);
     // During a switchover, request-checks.ts holds the resumed writes again.
-    if (!pause.hasClientPause) clients.resumePaused();
+    if (!pause.hasClientPause) clients.resume('paused');
   });
   const gate: ServerGate = new ServerGate({ cluster, monitors, pause });
   const freezeWatch = new FreezeWatch({

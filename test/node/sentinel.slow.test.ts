@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
-import { HELD_BYTES_MAX, PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS } from '../../src/server/limits.ts';
+import { HELD_BYTES_MAX, PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS, THAW_MS } from '../../src/server/limits.ts';
 import { switchOver } from '../../src/server/sentinel/switchover.ts';
 import { EPHEMERAL_DATABASE } from '../../src/values/value.ts';
 import { Scene, THREE } from './scene.ts';
@@ -410,15 +410,36 @@ describe('the sentinels of a cluster', () => {
       await scene.cluster.time.pass(3_000);
     }
 
-    for (const { whose, paddingBytes, leaves, count } of PIPELINES.filter((one) => one.paddingBytes < HELD_BYTES_MAX)) {
-      // Only after a freeze does the node read a long pipeline ahead.
-      const expected = paddingBytes === 0 ? count : null;
-      it(`${expected === null ? 'drop' : 'run'} the rest of ${whose}`, async () => {
+    for (const { whose, paddingBytes, leaves, count } of PIPELINES) {
+      it(`${count === null ? 'drop' : 'run'} the rest of ${whose}`, async () => {
         await begin();
         await switchOverDuring(() => sendWaitingPipeline(paddingBytes, leaves));
-        assert.equal(await askAt('n2', 'GET count'), expected);
+        assert.equal(await askAt('n2', 'GET count'), count);
       });
     }
+
+    it('keep a long pipeline that was already slowed down', async () => {
+      await begin();
+      await scene.ask('DEL count');
+      await scene.lead('n2', 1);
+      scene.isolate('n1');
+      sendWaitingPipeline(2 * PACED_BYTES_MAX, false);
+      await scene.cluster.time.pass(20);
+      await scene.cluster.finished(switchOverAtN1());
+      await scene.heal();
+      await scene.cluster.time.pass(3_000);
+      assert.equal(await askAt('n2', 'GET count'), '1');
+    });
+
+    it('keep a blocked connection of go-redis', async () => {
+      await begin();
+      await scene.ask('CLIENT SETINFO lib-name go-redis');
+      scene.client.send('BLPOP', 'jobs', '0');
+      await switchOverDuring(() => undefined);
+      await askAt('n2', 'RPUSH jobs job');
+      await scene.cluster.time.pass(100);
+      assert.deepEqual([scene.client.replies.length, scene.client.isClosed], [1, false]);
+    });
 
     it('run the pipeline of a cluster client that has finished sending', async () => {
       await begin();
@@ -491,15 +512,33 @@ describe('the sentinels of a cluster', () => {
       });
     }
 
-    it('cancel the requests of a client that had left before, ahead of their next attempt', async () => {
-      const { clients, freezeWatch, platform } = scene.nodes.get('n1').server.context;
-      scene.isolate('n1');
-      scene.client.send('INCR', 'count');
-      scene.client.connection.end();
-      await scene.cluster.time.pass(20);
-      const session = [...clients.all()].find(({ hasUnanswered }) => hasUnanswered);
+    for (const { whose, paddingBytes, leaves, count } of PIPELINES) {
+      it(`${count === null ? 'drop' : 'send'} a write that awaits a leader, ahead of ${whose}`, async () => {
+        const { freezeWatch, platform } = scene.nodes.get('n1').server.context;
+        scene.isolate('n1');
+        await until(() => scene.leadersOf(1).join() !== 'n1' && scene.leadersOf(1).length === 1);
+        scene.client.send('INCR', 'first');
+        sendWaitingPipeline(paddingBytes, leaves);
+        await scene.cluster.time.pass(20);
+        jumpedMs = 600;
+        freezeWatch.isThawing(platform.clock.monotonicMs());
+        scene.cluster.network.healAll();
+        await scene.cluster.time.pass(3_000);
+        assert.equal(await askAt('n2', 'GET first'), count);
+      });
+    }
+
+    it('notice another freeze during the thaw', async () => {
+      const { freezeWatch, platform } = scene.nodes.get('n1').server.context;
+      const isThawing = () => freezeWatch.isThawing(platform.clock.monotonicMs());
       jumpedMs = 600;
-      assert.deepEqual([freezeWatch.isThawing(platform.clock.monotonicMs()), session.isClosed], [true, true]);
+      assert.ok(isThawing());
+      await scene.cluster.time.pass(THAW_MS - 10);
+      jumpedMs += 600;
+      await scene.cluster.time.pass(20);
+      assert.ok(isThawing());
+      await scene.cluster.time.pass(THAW_MS);
+      assert.ok(!isThawing());
     });
 
     it('notice the freeze before a reply lets a pipeline continue', async () => {

@@ -76,8 +76,9 @@ export class Clients {
     return count;
   }
 
-  resumePaused(): void {
-    for (const session of this.#sessions.values()) session.unstall(STALL.paused);
+  /** Resumes the sessions that were stopped for this reason. */
+  resume(reason: 'paused' | 'thawing'): void {
+    for (const session of this.#sessions.values()) session.unstall(STALL[reason]);
   }
 
   /**

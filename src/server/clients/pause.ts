@@ -24,6 +24,10 @@ export class Pause {
     return this.isOnlyForSwitchover ? 'write' : this.#mode;
   }
 
+  get isSwitchingOver(): boolean {
+    return this.#isSwitchingOver;
+  }
+
   get hasClientPause(): boolean {
     return this.#mode !== 'none';
   }

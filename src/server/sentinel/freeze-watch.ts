@@ -19,7 +19,7 @@ export interface FreezeWatchHost {
   readonly settings: Settings;
   readonly cluster: Pick<Cluster, 'nodes' | 'delayRetries'>;
   readonly log: Logger;
-  readonly clients: { all(): Iterable<{ beginThaw(): void; endThaw(): void }> };
+  readonly clients: { all(): Iterable<{ holdForThaw(): void }>; resume(reason: 'thawing'): void };
   /** The freeze was longer than `command-timeout`, so the requests from before it can only fail. */
   readonly outlasted: () => void;
 }
@@ -49,37 +49,43 @@ export class FreezeWatch {
 
   /** Input may be handled before the late timer, so whatever could run a request asks here first. */
   isThawing(nowMs: number): boolean {
-    if (nowMs < this.#dueMs) return false;
-    if (this.#state === 'watching') this.#thaw(nowMs - this.#ranMs);
-    return true;
+    if (nowMs >= this.#dueMs) this.#thaw(nowMs - this.#ranMs);
+    return this.#state === 'thawing';
   }
 
   #watch(): void {
-    const { platform, settings, cluster } = this.#host;
-    const { clock, timers } = platform;
     this.#state = 'watching';
-    // The clients of a single node have nowhere else to go.
-    const limitMs = cluster.nodes().length > 1 ? settings.values['election-timeout'] : Number.POSITIVE_INFINITY;
-    this.#ranMs = clock.monotonicMs();
-    this.#dueMs = this.#ranMs + FREEZE_CHECK_MS + limitMs;
-    this.#timer = timers.after(FREEZE_CHECK_MS, () => {
-      if (!this.isThawing(clock.monotonicMs())) this.#watch();
-    });
+    this.#unlessFrozen(FREEZE_CHECK_MS, () => this.#watch());
   }
 
   #thaw(frozenMs: number): void {
-    const { platform, settings, cluster, log, clients, outlasted } = this.#host;
+    const { settings, cluster, log, clients, outlasted } = this.#host;
     log.warn('the process was frozen; requests of clients that have left are dropped', {
       frozenMs: Math.round(frozenMs),
     });
     this.#state = 'thawing';
-    this.#timer?.cancel();
     cluster.delayRetries(THAW_MS);
-    this.#timer = platform.timers.after(THAW_MS, () => {
+    this.#unlessFrozen(THAW_MS, () => {
       this.#watch();
-      for (const session of [...clients.all()]) session.endThaw();
+      clients.resume('thawing');
     });
-    for (const session of [...clients.all()]) session.beginThaw();
+    for (const session of [...clients.all()]) session.holdForThaw();
     if (frozenMs >= settings.values['command-timeout']) outlasted();
+  }
+
+  /** Calls `next` after the delay. If the process is frozen meanwhile, a thaw begins instead, even within a thaw. */
+  #unlessFrozen(delayMs: number, next: () => void): void {
+    const { platform, settings, cluster } = this.#host;
+    const { clock, timers } = platform;
+    // The clients of a single node have nowhere else to go.
+    const limitMs = cluster.nodes().length > 1 ? settings.values['election-timeout'] : Number.POSITIVE_INFINITY;
+    this.#ranMs = clock.monotonicMs();
+    this.#dueMs = this.#ranMs + delayMs + limitMs;
+    this.#timer?.cancel();
+    this.#timer = timers.after(delayMs, () => {
+      const nowMs = clock.monotonicMs();
+      if (nowMs < this.#dueMs) next();
+      else this.#thaw(nowMs - this.#ranMs);
+    });
   }
 }

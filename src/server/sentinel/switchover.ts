@@ -10,7 +10,7 @@
  * 4. It closes the connections whose clients may still repeat their requests. It runs the writes of the remaining
  *    clients, which follow no events, and would get an error otherwise.
  *
- * Even EXTEND is held: it may run twice, but a late one could shorten a lease that its holder has since extended.
+ * Even EXTEND is held. A repetition is harmless, but a late one could shorten a lease that has since been extended.
  */
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -33,6 +33,7 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
   const { platform, pause, clients } = host;
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
   pause.holdForSwitchover(true);
+  for (const session of [...clients.all()]) session.adjustReading();
 
   // `afterReplies` does not wait for a blocking command.
   const unanswered = new Set(clients.all());
@@ -64,6 +65,6 @@ function mayAbortLater(session: Session): boolean {
   const { libraryName, hasWaitingRequest } = session;
   if (hasWaitingRequest) return libraryName.startsWith('go-redis') || libraryName.startsWith('node-redis');
   // An idle connection of node-redis may be the one on which it asks, or follows the events. A transaction is bound to
-  // its connection, and can be repeated as a whole only if it is held.
-  return libraryName.startsWith('go-redis') && !isWithinSomething(session);
+  // its connection, and a blocking command may wait for ever.
+  return libraryName.startsWith('go-redis') && !isWithinSomething(session) && !session.isBlocked;
 }

@@ -3,7 +3,7 @@
  *
  * The socket is read ahead up to HELD_BYTES_MAX meanwhile, so that the disconnect of a waiting client is noticed, and a
  * client that writes its whole pipeline before it reads is served. A client that is only slowed down needs neither,
- * unless it keeps leases alive, which are renewed only while its socket is read.
+ * unless its departure must be noticed in time, as when it keeps leases alive.
  */
 import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
@@ -90,8 +90,8 @@ export class ClientInput {
   }
 
   /** Back-pressure towards the client. `stall`: the bits of STALL for which its session waits. */
-  adjustReading(stall: number, keepsLeases: boolean): void {
-    const bytesMax = (stall & ~PACING) === 0 && !keepsLeases ? PACED_BYTES_MAX : HELD_BYTES_MAX;
+  adjustReading(stall: number, mustReadAhead: boolean): void {
+    const bytesMax = (stall & ~PACING) === 0 && !mustReadAhead ? PACED_BYTES_MAX : HELD_BYTES_MAX;
     const mustPause = stall !== 0 && this.reader.bufferedBytes > bytesMax;
     if (mustPause === this.isReadPaused) return;
     this.isReadPaused = mustPause;

@@ -237,12 +237,9 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     context.stats.inputBytes += chunk.length;
     this.nowMs = context.platform.clock.monotonicMs();
     this.lastActiveMs = this.nowMs;
-    if (context.freezeWatch.isThawing(this.nowMs)) {
-      // The end of a long freeze closes connections.
-      if (this.isClosed) return;
-      this.beginThaw();
-    }
-    this.#feed(chunk);
+    if (context.freezeWatch.isThawing(this.nowMs)) this.holdForThaw();
+    // A thaw may close the connection.
+    if (!this.isClosed) this.#feed(chunk);
   }
 
   onDrain(): void {
@@ -341,16 +338,17 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.#stalls.lift(reason);
   }
 
-  /** A session that was only slowed down reads its socket again, because the end of the connection may be in it. */
-  beginThaw(): void {
+  holdForThaw(): void {
+    if (this.#isClosed) return;
     this.#stalls.add(STALL.thawing);
-    if (this.#isPeerDone) this.kill();
-    else this.#adjustReading();
+    this.adjustReading();
   }
 
-  endThaw(): void {
-    if (this.mayHaveLeft) this.kill();
-    else this.unstall(STALL.thawing);
+  /** During a thaw or a switchover, a session that is only slowed down reads ahead too, to see its client leave. */
+  adjustReading(): void {
+    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || this.context.pause.isSwitchingOver);
+    // Only until the thaw ends does the router drop the writes that it has not yet sent.
+    if (this.#stalls.has(STALL.thawing) && this.mayHaveLeft) this.kill();
   }
 
   /** Keeps the request until the session resumes; then it is dispatched first. */
@@ -486,7 +484,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     }
     this.#replies.flush();
     // A client that does not read may still be writing its pipeline.
-    if (this.#input.isReadPaused) this.#adjustReading();
+    if (this.#input.isReadPaused) this.adjustReading();
     // The client may have read the refusal before it sends anything more.
     if ((this.gate & GATE.unbegun) !== 0 && this.#input.isEmpty) {
       this.setUnbegun(null);
@@ -515,12 +513,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
       this.#isFeeding = false;
     }
     if (this.#isClosed) return;
-    this.#adjustReading();
+    this.adjustReading();
     this.tellMemory();
-  }
-
-  #adjustReading(): void {
-    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null);
   }
 
   /** Cheap enough for each chunk of input and each tick, not for each command. */

@@ -6,7 +6,7 @@ export const STALL = {
   pending: 2,
   /** The client does not read its replies. */
   output: 4,
-  /** CLIENT PAUSE. */
+  /** CLIENT PAUSE, or a switchover. */
   paused: 8,
   /** A command whose reply depends on all earlier ones: WAIT. */
   earlier: 16,
