@@ -29,6 +29,7 @@ import {
   type RangePart,
 } from '../../partition/records/key-ranges/range-codec.ts';
 import { fail, genericError, tryAgain } from '../../resp/errors.ts';
+import { startTimer } from '../../storage/data/timed-read.ts';
 import { withTopologyRetry } from '../../txn/topology-retry.ts';
 import { VALUE_TYPES } from '../../values/value.ts';
 import type { RangePage, RangeRequest } from '../api.ts';
@@ -37,8 +38,6 @@ import type { GroupCalls } from './group-calls.ts';
 
 /** A page ends with the entry that reaches this size. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
-/** A page that is not full ends after this share of the command timeout. */
-const TIMEOUT_SHARE = 1 / 4;
 /** The time between two attempts, in ms. */
 const AGAIN_MS = 20;
 const DISTURBED = tryAgain('a partition could not keep the snapshot of the range');
@@ -93,7 +92,8 @@ export class KeyRanges {
   async #readPage(groups: readonly GroupId[], snapshot: Snapshot): Promise<RangePage> {
     const { clock, commandTimeoutMs } = this.#host;
     const { at: revision, range, countMax } = snapshot;
-    const untilMs = clock.monotonicMs() + TIMEOUT_SHARE * commandTimeoutMs();
+    // A page that is not full ends once it is late.
+    const isLate = startTimer({ clock, commandTimeoutMs: commandTimeoutMs() });
     const bytesMax = Math.ceil(PAGE_BYTES_MAX / groups.length);
     const entries: RangeEntry[] = [];
     let parts: readonly RangePart[] = [];
@@ -105,13 +105,13 @@ export class KeyRanges {
         const before = entries.at(-1);
         const isFull = entries.length === countMax || bytes >= PAGE_BYTES_MAX;
         const lacksValue = snapshot.withValues && found.type === VALUE_TYPES.string && found.value === null;
-        if (before !== undefined && (isFull || (lacksValue && clock.monotonicMs() > untilMs)))
+        if (before !== undefined && (isFull || (lacksValue && isLate())))
           return { revision, entries, last: before.key };
         const entry = lacksValue ? await this.#readLong(snapshot, found.key) : found;
         entries.push(entry);
         bytes += bytesOfEntry(entry);
       }
-      if (last === null || clock.monotonicMs() > untilMs) return { revision, entries, last };
+      if (last === null || isLate()) return { revision, entries, last };
       parts = left;
     }
   }
