@@ -334,8 +334,8 @@ export interface Cluster {
   beginTransaction(options: TransactionOptions, mark: WriteMark): OpenTransaction;
   /** The client is gone: work that blocks or waits for a transaction is dropped. Other work still runs. */
   cancel(work: Work): void;
-  /** For this time, no request that waits for a leader is sent. One that is cancelled meanwhile never is. */
-  delayRetries(delayMs: number): void;
+  /** While true, no request that waits for a leader is sent. One that is cancelled meanwhile never is. */
+  delayRetries(isDelaying: boolean): void;
   /** CLIENT PAUSE: the leaders on this node hide expired keys, but leave their deletion for later. */
   pauseExpiry(isPaused: boolean): void;
   /**

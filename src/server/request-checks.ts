@@ -112,8 +112,7 @@ export class RequestChecks {
   #isPaused(session: Session, entry: CommandEntry, argv: readonly Buffer[]): boolean {
     const { pause } = this.#context;
     if (pause.mode === 'all') return true;
-    // No client repeats an open transaction, and the requests that a switchover waits for may need its locks.
-    if (pause.isOnlyForSwitchover && (session.isClusterClient || session.openTransaction !== null)) return false;
+    if (pause.isOnlyForSwitchover && session.ignoresSwitchover) return false;
     const isWrite = (call: Request): boolean =>
       call.entry.spec.mayReplicate || mayWrite(this.#context, call.entry, call.argv);
     if ((entry.bits & ENTRY.exec) !== 0) return session.transaction?.queued.some(isWrite) === true;

@@ -209,11 +209,12 @@ describe('router', () => {
     const world = new World();
     const abandoned = Array.from({ length: 100 }, () => world.submit('INCR'));
     world.submit('INCR');
-    world.router.delayRetries(100);
+    world.router.isDelayingRetries = true;
     world.router.leaderServes(GROUP, 2, 1);
     world.pass(50);
     assert.deepEqual(world.taken(), []);
     for (const work of abandoned) world.router.cancel(work);
+    world.router.isDelayingRetries = false;
     world.pass(100);
     assert.deepEqual(world.taken(), ['101→2']);
   });
@@ -562,7 +563,7 @@ describe('router', () => {
 
     it('drops a stopped request that was cancelled while retries were delayed', () => {
       const work = world.submit('INCR');
-      world.router.delayRetries(100);
+      world.router.isDelayingRetries = true;
       world.router.cancel(work);
       stop(1);
       assert.deepEqual(sentCounters(), [1]);

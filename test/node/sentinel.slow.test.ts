@@ -4,6 +4,7 @@ import type { SettingValues } from '../../src/config/settings.ts';
 import { OK, type PushReply } from '../../src/resp/reply.ts';
 import { HELD_BYTES_MAX, PACED_BYTES_MAX, SENTINEL_READ_REPLIES_MS, THAW_MS } from '../../src/server/limits.ts';
 import { switchOver } from '../../src/server/sentinel/switchover.ts';
+import type { Session } from '../../src/server/session/session.ts';
 import { EPHEMERAL_DATABASE } from '../../src/values/value.ts';
 import { Scene, THREE } from './scene.ts';
 import type { TestClient } from './small-cluster.ts';
@@ -16,6 +17,7 @@ const PIPELINES = [
   { whose: 'a long pipeline whose client stays', paddingBytes: 2 * PACED_BYTES_MAX, leaves: false, count: '1' },
   { whose: 'a long pipeline whose client has left', paddingBytes: 2 * PACED_BYTES_MAX, leaves: true, count: null },
   { whose: 'a huge pipeline whose client has left', paddingBytes: HELD_BYTES_MAX + 2, leaves: true, count: null },
+  { whose: 'a huge pipeline whose client stays', paddingBytes: HELD_BYTES_MAX + 2, leaves: false, count: null },
 ];
 
 describe('the sentinels of a cluster', () => {
@@ -414,12 +416,13 @@ describe('the sentinels of a cluster', () => {
       it(`${count === null ? 'drop' : 'run'} the rest of ${whose}`, async () => {
         await begin();
         await switchOverDuring(() => sendWaitingPipeline(paddingBytes, leaves));
-        assert.equal(await askAt('n2', 'GET count'), count);
+        assert.deepEqual([await askAt('n2', 'GET count'), scene.client.isClosed], [count, count === null]);
       });
     }
 
     it('keep a long pipeline that was already slowed down', async () => {
       await begin();
+      // The node answers LOADING until it has seen a ready cluster.
       await scene.ask('DEL count');
       await scene.lead('n2', 1);
       scene.isolate('n1');
@@ -435,10 +438,10 @@ describe('the sentinels of a cluster', () => {
       await begin();
       await scene.ask('CLIENT SETINFO lib-name go-redis');
       scene.client.send('BLPOP', 'jobs', '0');
-      await switchOverDuring(() => undefined);
+      await switchOverDuring(() => scene.client.send('PING'));
       await askAt('n2', 'RPUSH jobs job');
       await scene.cluster.time.pass(100);
-      assert.deepEqual([scene.client.replies.length, scene.client.isClosed], [1, false]);
+      assert.deepEqual([scene.client.replies[0], scene.client.isClosed], [['jobs', 'job'], false]);
     });
 
     it('run the pipeline of a cluster client that has finished sending', async () => {
@@ -448,23 +451,28 @@ describe('the sentinels of a cluster', () => {
       assert.equal(await askAt('n2', 'GET count'), '1');
     });
 
-    for (const [before, during] of [
-      [[], ['GET other']],
-      [[], ['GET other', 'INCR count']],
-      [['BLPOP other 1'], ['INCR count']],
-    ]) {
-      it(`answer only the first of ${[...before, ...during].join(', ')} from go-redis, and close`, async () => {
+    for (const requests of [['GET other'], ['GET other', 'INCR count']]) {
+      it(`answer only the first of ${requests.join(', ')} from go-redis, and close`, async () => {
         await begin();
         await scene.ask('CLIENT SETINFO lib-name go-redis');
-        const send = (requests) => {
+        await switchOverDuring(() => {
           for (const words of requests) scene.client.send(...words.split(' '));
-        };
-        send(before);
-        await switchOverDuring(() => send(during));
+        });
         const { replies, isClosed } = scene.client;
-        assert.deepEqual([await askAt('n2', 'GET count'), replies.length, isClosed], [null, 1, true]);
+        assert.deepEqual([await askAt('n2', 'GET count'), replies, isClosed], [null, [null], true]);
       });
     }
+
+    it('read no further ahead for a cluster client', async () => {
+      await begin();
+      const [session] = scene.nodes.get('n1').server.context.clients.all();
+      session.isClusterClient = true;
+      await switchOverDuring(() => {
+        sendWaitingPipeline(2 * PACED_BYTES_MAX, false);
+        scene.cluster.time.after(100, () => assert.ok(session.mayHaveLeft));
+      });
+      assert.equal(await askAt('n2', 'GET count'), '1');
+    });
   });
 
   describe('after the master was frozen', () => {
@@ -472,6 +480,12 @@ describe('the sentinels of a cluster', () => {
       await begin({ 'election-timeout': 300, 'heartbeat-interval': 50 });
       await agreed('n1');
     });
+
+    /** Begins the thaw, as the first event after the freeze would. */
+    function isThawing(): boolean {
+      const { freezeWatch, platform } = scene.nodes.get('n1').server.context;
+      return freezeWatch.isThawing(platform.clock.monotonicMs());
+    }
 
     it('run no request of a client that has left, and all requests of the others', async () => {
       const { network, time } = scene.cluster;
@@ -508,37 +522,59 @@ describe('the sentinels of a cluster', () => {
         jumpedMs = 600;
         scene.cluster.network.healAll();
         await scene.cluster.time.pass(3_000);
-        assert.equal(await askAt('n2', 'GET count'), count);
+        assert.deepEqual([await askAt('n2', 'GET count'), scene.client.isClosed], [count, count === null]);
       });
     }
 
     for (const { whose, paddingBytes, leaves, count } of PIPELINES) {
       it(`${count === null ? 'drop' : 'send'} a write that awaits a leader, ahead of ${whose}`, async () => {
-        const { freezeWatch, platform } = scene.nodes.get('n1').server.context;
-        scene.isolate('n1');
-        await until(() => scene.leadersOf(1).join() !== 'n1' && scene.leadersOf(1).length === 1);
-        scene.client.send('INCR', 'first');
+        await sendHeldWrite();
         sendWaitingPipeline(paddingBytes, leaves);
         await scene.cluster.time.pass(20);
         jumpedMs = 600;
-        freezeWatch.isThawing(platform.clock.monotonicMs());
+        assert.ok(isThawing());
         scene.cluster.network.healAll();
         await scene.cluster.time.pass(3_000);
         assert.equal(await askAt('n2', 'GET first'), count);
       });
     }
 
-    it('notice another freeze during the thaw', async () => {
-      const { freezeWatch, platform } = scene.nodes.get('n1').server.context;
-      const isThawing = () => freezeWatch.isThawing(platform.clock.monotonicMs());
-      jumpedMs = 600;
-      assert.ok(isThawing());
-      await scene.cluster.time.pass(THAW_MS - 10);
-      jumpedMs += 600;
+    /** Sends a write that waits for a leader, which n1 finds as soon as the network heals. */
+    async function sendHeldWrite(): Promise<Session> {
+      scene.isolate('n1');
+      await until(() => scene.leadersOf(1).join() !== 'n1' && scene.leadersOf(1).length === 1);
+      scene.client.send('INCR', 'first');
       await scene.cluster.time.pass(20);
-      assert.ok(isThawing());
-      await scene.cluster.time.pass(THAW_MS);
-      assert.ok(!isThawing());
+      return [...scene.nodes.get('n1').server.context.clients.all()].find(({ hasUnanswered }) => hasUnanswered);
+    }
+
+    for (const [delay, delayMs] of [
+      ['a slow tick', 2 * THAW_MS],
+      ['another freeze', 600],
+    ] as const) {
+      it(`drop the write of a client whose end is read after ${delay} within the thaw`, async () => {
+        const { time, network } = scene.cluster;
+        await sendHeldWrite();
+        jumpedMs = 600;
+        assert.ok(isThawing());
+        await time.pass(delayMs === 600 ? THAW_MS - 5 : 0);
+        jumpedMs += delayMs;
+        await time.pass(20);
+        scene.client.connection.end();
+        await time.pass(20);
+        network.healAll();
+        await time.pass(3_000);
+        assert.deepEqual([await askAt('n2', 'GET first'), isThawing()], [null, false]);
+      });
+    }
+
+    it('drop the write of a client whose reset is the first event after the freeze', async () => {
+      const session = await sendHeldWrite();
+      jumpedMs = 600;
+      session.onClose(new Error('reset'));
+      scene.cluster.network.healAll();
+      await scene.cluster.time.pass(3_000);
+      assert.equal(await askAt('n2', 'GET first'), null);
     });
 
     it('notice the freeze before a reply lets a pipeline continue', async () => {

@@ -222,8 +222,8 @@ export class ClusterNode implements Cluster {
     this.#requests.cancel(work);
   }
 
-  delayRetries(delayMs: number): void {
-    this.#router.delayRetries(delayMs);
+  delayRetries(isDelaying: boolean): void {
+    this.#router.isDelayingRetries = isDelaying;
   }
 
   pauseExpiry(isPaused: boolean): void {

@@ -66,8 +66,8 @@ export class Router implements JobOwner {
   readonly #blocking: BlockingJobs;
   /** Monotonic ms of the earliest call of `runDue` that was asked for. */
   #wakeAtMs = Number.POSITIVE_INFINITY;
-  /** Monotonic ms before which no request is repeated, and no held one is sent. */
-  #retriesFromMs = Number.NEGATIVE_INFINITY;
+  /** See Cluster.delayRetries. */
+  isDelayingRetries = false;
   /** Work that was cancelled before that time, and is never sent after that. */
   readonly #abandoned = new WeakSet<Work>();
 
@@ -152,14 +152,6 @@ export class Router implements JobOwner {
     if (job === null && this.isDelayingRetries) this.#abandoned.add(work);
     // Waiting work must not start before the session has cancelled all of its requests.
     if (job !== null && work.isPart !== true) this.#host.timers.endOfTick(() => this.#sessions.endCancelled(job));
-  }
-
-  get isDelayingRetries(): boolean {
-    return this.#host.clock.monotonicMs() < this.#retriesFromMs;
-  }
-
-  delayRetries(delayMs: number): void {
-    this.#retriesFromMs = this.#host.clock.monotonicMs() + delayMs;
   }
 
   unblock(work: Work, how: Unblocking): Promise<boolean> {

@@ -14,6 +14,11 @@ import type { Cluster } from '../../cluster/api.ts';
 import type { Settings } from '../../config/live.ts';
 import { FREEZE_CHECK_MS, THAW_MS } from '../limits.ts';
 
+/** A thaw takes this many timers, so that even a slow event loop reads each socket several times. */
+const THAW_STEPS = 10;
+
+type State = 'off' | 'watching' | 'thawing';
+
 export interface FreezeWatchHost {
   readonly platform: Pick<Platform, 'clock' | 'timers'>;
   readonly settings: Settings;
@@ -26,7 +31,7 @@ export interface FreezeWatchHost {
 
 export class FreezeWatch {
   readonly #host: FreezeWatchHost;
-  #state: 'off' | 'watching' | 'thawing' = 'off';
+  #state: State = 'off';
   /** If the clock has passed this time, in monotonic ms, the process was frozen. */
   #dueMs = Number.POSITIVE_INFINITY;
   /** When the process was last known to run, in monotonic ms. */
@@ -43,7 +48,7 @@ export class FreezeWatch {
 
   stop(): void {
     this.#timer?.cancel();
-    this.#state = 'off';
+    this.#enter('off');
     this.#dueMs = Number.POSITIVE_INFINITY;
   }
 
@@ -53,24 +58,31 @@ export class FreezeWatch {
     return this.#state === 'thawing';
   }
 
+  #enter(state: State): void {
+    this.#state = state;
+    this.#host.cluster.delayRetries(state === 'thawing');
+  }
+
   #watch(): void {
-    this.#state = 'watching';
+    this.#enter('watching');
     this.#unlessFrozen(FREEZE_CHECK_MS, () => this.#watch());
   }
 
   #thaw(frozenMs: number): void {
-    const { settings, cluster, log, clients, outlasted } = this.#host;
+    const { settings, log, clients, outlasted } = this.#host;
     log.warn('the process was frozen; requests of clients that have left are dropped', {
       frozenMs: Math.round(frozenMs),
     });
-    this.#state = 'thawing';
-    cluster.delayRetries(THAW_MS);
-    this.#unlessFrozen(THAW_MS, () => {
-      this.#watch();
-      clients.resume('thawing');
-    });
+    this.#enter('thawing');
+    this.#continueThaw(THAW_STEPS);
     for (const session of [...clients.all()]) session.holdForThaw();
     if (frozenMs >= settings.values['command-timeout']) outlasted();
+  }
+
+  #continueThaw(stepsLeft: number): void {
+    if (stepsLeft > 0) return this.#unlessFrozen(THAW_MS / THAW_STEPS, () => this.#continueThaw(stepsLeft - 1));
+    this.#watch();
+    this.#host.clients.resume('thawing');
   }
 
   /** Calls `next` after the delay. If the process is frozen meanwhile, a thaw begins instead, even within a thaw. */

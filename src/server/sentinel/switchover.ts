@@ -10,7 +10,7 @@
  * 4. It closes the connections whose clients may still repeat their requests. It runs the writes of the remaining
  *    clients, which follow no events, and would get an error otherwise.
  *
- * Even EXTEND is held. A repetition is harmless, but a late one could shorten a lease that has since been extended.
+ * Even EXTEND is held, because a late copy could shorten a lease that has since been extended.
  */
 import { sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -32,6 +32,7 @@ export interface SwitchoverHost {
 export async function switchOver(host: SwitchoverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
   const { platform, pause, clients } = host;
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
+  const endOfTick = (): Promise<void> => new Promise((resolve) => platform.timers.endOfTick(resolve));
   pause.holdForSwitchover(true);
   for (const session of [...clients.all()]) session.adjustReading();
 
@@ -44,17 +45,19 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
 
   appointSuccessor();
   await sleep(platform, Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
-  for (const session of [...clients.all()]) if (mayRepeatRequests(session)) session.endAfterReplies();
+  // The timer may be late, and come before the sockets have been read.
+  await endOfTick();
+  for (const session of [...clients.all()]) if (mayRepeatRequests(session)) session.expel();
   pause.holdForSwitchover(false);
   // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
-  await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
+  await endOfTick();
 }
 
 /** A write may wait for admission or a rate limit before it reaches the pause, so any waiting request counts as held. */
 function mayRepeatRequests(session: Session): boolean {
-  const { isClusterClient, openTransaction, hasWaitingRequest, mayHaveLeft } = session;
-  if (isClusterClient || openTransaction !== null || isOperator(session)) return false;
-  return (hasWaitingRequest && mayHaveLeft) || mayAbortLater(session);
+  const { ignoresSwitchover, hasWaitingRequest, mayHaveLeft, isBlocked } = session;
+  if (ignoresSwitchover || isOperator(session)) return false;
+  return (hasWaitingRequest && mayHaveLeft) || (!isBlocked && mayAbortLater(session));
 }
 
 /**
@@ -65,6 +68,6 @@ function mayAbortLater(session: Session): boolean {
   const { libraryName, hasWaitingRequest } = session;
   if (hasWaitingRequest) return libraryName.startsWith('go-redis') || libraryName.startsWith('node-redis');
   // An idle connection of node-redis may be the one on which it asks, or follows the events. A transaction is bound to
-  // its connection, and a blocking command may wait for ever.
-  return libraryName.startsWith('go-redis') && !isWithinSomething(session) && !session.isBlocked;
+  // its connection.
+  return libraryName.startsWith('go-redis') && !isWithinSomething(session);
 }

@@ -218,6 +218,11 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return this.#stalls.has(STALL.paused);
   }
 
+  /** No client repeats an open transaction, and the requests that a switchover waits for may need its locks. */
+  get ignoresSwitchover(): boolean {
+    return this.isClusterClient || this.openTransaction !== null;
+  }
+
   /** A request has arrived, and waits for its dispatch for any reason. */
   get hasWaitingRequest(): boolean {
     return this.#input.hasRequests && !this.#input.isEmpty;
@@ -259,6 +264,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   onClose(error?: Error): void {
     this.#linger?.cancel();
     this.#server.clients.gone(this);
+    // If this is the first event after a freeze, the thaw must begin before the requests are cancelled.
+    this.context.freezeWatch.isThawing(this.context.platform.clock.monotonicMs());
     if (this.#isClosed) return;
     if (error !== undefined)
       this.context.log.debug('a client connection failed', { client: this.id, error: error.message });
@@ -344,10 +351,13 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     this.adjustReading();
   }
 
-  /** During a thaw or a switchover, a session that is only slowed down reads ahead too, to see its client leave. */
+  /**
+   * During a thaw or a switchover, a session that is only slowed down reads ahead too, to see its client leave. During a
+   * thaw, this closes a session whose client may have left, because only then does the router drop its unsent writes.
+   */
   adjustReading(): void {
-    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || this.context.pause.isSwitchingOver);
-    // Only until the thaw ends does the router drop the writes that it has not yet sent.
+    const isMoving = this.context.pause.isSwitchingOver && !this.ignoresSwitchover;
+    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || isMoving);
     if (this.#stalls.has(STALL.thawing) && this.mayHaveLeft) this.kill();
   }
 
@@ -420,8 +430,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   /**
-   * The client has lost the right to its connection. It gets the replies that are owed, since it may have made that
-   * change itself. A blocked client is closed at once, because its wait may never end.
+   * Sends the client away, as when it has lost its rights. It gets the replies that are owed, since it may have caused
+   * that itself. A blocked client is closed at once, because its wait may never end.
    */
   expel(): void {
     if (this.isBlocked) this.kill();
