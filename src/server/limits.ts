@@ -229,7 +229,7 @@ export const SENTINEL_IOREDIS_RECONNECT_MS = 10_000;
 export const SENTINEL_DISCONNECT_MS = 10_000;
 /** Interval at which a node with Sentinel clients notes that it runs, in ms. */
 export const FREEZE_CHECK_MS = 200;
-/** Time after a freeze in which requests are read but not run, in ms: enough to see which connections have ended. */
+/** Minimum time after a freeze in which requests are read but not run, in ms, to see which connections have ended. */
 export const THAW_MS = 100;
 
 /** The id of KAHUNA.ONCE, and how long its record is kept. */

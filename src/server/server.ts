@@ -134,7 +134,10 @@ export function createServer(options: ServerOptions): Server {
       context.usersFile.close();
       context.pause.end();
       const accepting = listener.close();
-      await context.clients.closeAll();
+      const closing = context.clients.closeAll();
+      // Only the writes that are cancelled within a thaw are dropped.
+      context.freezeWatch.stop();
+      await closing;
       await accepting;
       await stopping;
       await admin.close();

@@ -577,6 +577,16 @@ describe('the sentinels of a cluster', () => {
       assert.equal(await askAt('n2', 'GET first'), null);
     });
 
+    it('drop a held write if the server closes within the thaw', async () => {
+      await sendHeldWrite();
+      jumpedMs = 600;
+      assert.ok(isThawing());
+      await scene.cluster.finished(scene.nodes.get('n1').server.close());
+      scene.cluster.network.healAll();
+      await scene.cluster.time.pass(3_000);
+      assert.equal(await askAt('n2', 'GET first'), null);
+    });
+
     it('notice the freeze before a reply lets a pipeline continue', async () => {
       await scene.lead('n2', 1);
       await scene.cluster.time.pass(1_000);

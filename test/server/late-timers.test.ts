@@ -1,4 +1,4 @@
-/** A busy event loop runs a late timer before it reads the sockets, so a timer alone shows nothing about the clients. */
+/** A busy event loop runs a late timer before it reads the sockets, so a timer says nothing about the clients. */
 import assert from 'node:assert/strict';
 import { FreezeWatch } from '../../src/server/sentinel/freeze-watch.ts';
 import { switchOver } from '../../src/server/sentinel/switchover.ts';

@@ -68,7 +68,7 @@ export class Router implements JobOwner {
   #wakeAtMs = Number.POSITIVE_INFINITY;
   /** See Cluster.delayRetries. */
   isDelayingRetries = false;
-  /** Work that was cancelled before that time, and is never sent after that. */
+  /** Work that was cancelled while retries were delayed. It is never sent. */
   readonly #abandoned = new WeakSet<Work>();
 
   constructor(routes: RouteTable, host: RouterHost) {

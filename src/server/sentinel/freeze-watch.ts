@@ -92,7 +92,7 @@ export class FreezeWatch {
     // The clients of a single node have nowhere else to go.
     const limitMs = cluster.nodes().length > 1 ? settings.values['election-timeout'] : Number.POSITIVE_INFINITY;
     this.#ranMs = clock.monotonicMs();
-    this.#dueMs = this.#ranMs + delayMs + limitMs;
+    this.#dueMs = this.#ranMs + FREEZE_CHECK_MS + limitMs;
     this.#timer?.cancel();
     this.#timer = timers.after(delayMs, () => {
       const nowMs = clock.monotonicMs();

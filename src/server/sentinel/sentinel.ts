@@ -91,7 +91,6 @@ export class Sentinel {
 
   close(): void {
     this.#state = 'closed';
-    this.#host.freezeWatch.stop();
     this.#silence.stop();
     this.#graceTimer?.cancel();
     this.#switches.cancel();

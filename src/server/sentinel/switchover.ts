@@ -7,8 +7,8 @@
  * 1. The master holds new writes back, like CLIENT PAUSE WRITE, and answers the requests that it has begun.
  * 2. It gives the clients time to read these replies, and only then appoints its successor.
  * 3. It gives the clients time to leave. The held writes of a connection that ends never run.
- * 4. It closes the connections whose clients may still repeat their requests. It runs the writes of the remaining
- *    clients, which follow no events, and would get an error otherwise.
+ * 4. It closes the connections whose clients may still repeat their requests, except blocked ones that are still read.
+ *    It runs the writes of the remaining clients, which follow no events, and would get an error otherwise.
  *
  * Even EXTEND is held, because a late copy could shorten a lease that has since been extended.
  */
@@ -49,11 +49,11 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
   await endOfTick();
   for (const session of [...clients.all()]) if (mayRepeatRequests(session)) session.expel();
   pause.holdForSwitchover(false);
-  // The held writes begin at the end of this tick. Until then, a drain would take their clients for idle.
+  // The held writes begin at the end of the next tick. Until then, a drain would take their clients for idle.
   await endOfTick();
 }
 
-/** A write may wait for admission or a rate limit before it reaches the pause, so any waiting request counts as held. */
+/** A write may wait for admission or a rate limit before it reaches the pause, so any waiting request counts. */
 function mayRepeatRequests(session: Session): boolean {
   const { ignoresSwitchover, hasWaitingRequest, mayHaveLeft, isBlocked } = session;
   if (ignoresSwitchover || isOperator(session)) return false;

@@ -218,7 +218,10 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     return this.#stalls.has(STALL.paused);
   }
 
-  /** No client repeats an open transaction, and the requests that a switchover waits for may need its locks. */
+  /**
+   * Cluster clients do not follow Sentinel. No client repeats an open transaction, and the requests that a switchover
+   * waits for may need its locks.
+   */
   get ignoresSwitchover(): boolean {
     return this.isClusterClient || this.openTransaction !== null;
   }
@@ -352,12 +355,12 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   /**
-   * During a thaw or a switchover, a session that is only slowed down reads ahead too, to see its client leave. During a
-   * thaw, this closes a session whose client may have left, because only then does the router drop its unsent writes.
+   * During a thaw or a switchover, a session that is only slowed down reads ahead too, to see its client leave. A thaw
+   * closes it at once if the client may have left, because the router drops unsent writes only during the thaw.
    */
   adjustReading(): void {
-    const isMoving = this.context.pause.isSwitchingOver && !this.ignoresSwitchover;
-    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || isMoving);
+    const isInSwitchover = this.context.pause.isSwitchingOver && !this.ignoresSwitchover;
+    this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || isInSwitchover);
     if (this.#stalls.has(STALL.thawing) && this.mayHaveLeft) this.kill();
   }
 
@@ -430,8 +433,8 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   /**
-   * Sends the client away, as when it has lost its rights. It gets the replies that are owed, since it may have caused
-   * that itself. A blocked client is closed at once, because its wait may never end.
+   * Closes the connection, for example because the client has lost its rights. It gets the replies that are owed, since
+   * it may have caused that itself. A blocked client is closed at once, because its wait may never end.
    */
   expel(): void {
     if (this.isBlocked) this.kill();
