@@ -64,8 +64,8 @@ const JOIN_SHARE = 0.7;
  * snapshot, because the log has moved on while it installed the first one.
  */
 const REBUILDING_MS = 180_000;
-/** Each search for leftovers reads all records. */
-const LEFTOVERS_POLL_MS = 1_000;
+/** Each search for leftovers reads all records, so the time until the next one grows with the number that it finds. */
+const LEFTOVERS_POLL = { ms: 1_000, perCount: 10_000 };
 /** Long, because some workloads read a hundred keys, one after the other. */
 const FINAL_READS_MS = 60_000;
 const COMPARISONS_MAX = 50;
@@ -203,11 +203,14 @@ class Run {
 
   async #awaitCleanStores(): Promise<void> {
     const world = this.#world;
-    for (let waitedMs = 0; !this.#isBroken; waitedMs += LEFTOVERS_POLL_MS) {
+    for (let waitedMs = 0; !this.#isBroken;) {
       const leftovers = leftoversOf(world);
       if (leftovers.length === 0) return;
-      if (waitedMs < REBUILDING_MS) await world.scheduler.run(LEFTOVERS_POLL_MS);
+      const gapMs = LEFTOVERS_POLL.ms * Math.ceil(leftovers.length / LEFTOVERS_POLL.perCount);
+      const pauseMs = Math.min(gapMs, REBUILDING_MS - waitedMs);
+      if (pauseMs > 0) await world.scheduler.run(pauseMs);
       else world.violation('progress', `no progress: still not deleted: ${leftovers.slice(0, 5).join('; ')}`);
+      waitedMs += pauseMs;
     }
   }
 
