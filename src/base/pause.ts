@@ -19,3 +19,8 @@ export function isPauseDue(clock: Clock, sinceMs: number, sliceMs = SLICE_MS): b
 export function sleep({ timers }: { readonly timers: Pick<Timers, 'after'> }, ms: number): Promise<void> {
   return new Promise((resolve) => timers.after(ms, resolve));
 }
+
+/** Resolves once everything that is ready in this tick of the event loop has been handled. */
+export function endOfTick(timers: Pick<Timers, 'endOfTick'>): Promise<void> {
+  return new Promise((resolve) => timers.endOfTick(resolve));
+}

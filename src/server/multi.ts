@@ -11,6 +11,7 @@
  * watched keys.
  */
 import { assert, mustExist } from '../base/assert.ts';
+import { endOfTick } from '../base/pause.ts';
 import { slotOfKey } from '../base/slots.ts';
 import type { Call, WatchedKey } from '../cluster/work.ts';
 import { guardSpec, placeholderSpec } from '../commands/once/once.ts';
@@ -228,7 +229,7 @@ class SessionAnswers {
     if (this.#bytes > EXEC_ANSWER_BYTES_MAX) return EXEC_ANSWER_TOO_LARGE;
     if (this.#tickBytes > TICK_ANSWER_BYTES) {
       this.#tickBytes = 0;
-      await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
+      await endOfTick(platform.timers);
     }
     const reply = compactReply(await executor.runInExec(session, entry, argv), session.protocol);
     const bytes = bulkBytes(reply);

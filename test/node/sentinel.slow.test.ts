@@ -444,6 +444,24 @@ describe('the sentinels of a cluster', () => {
       assert.deepEqual([scene.client.replies[0], scene.client.isClosed], [['jobs', 'job'], false]);
     });
 
+    it('close a blocked connection with a huge pipeline, whose end cannot be seen', async () => {
+      await begin();
+      scene.client.send('BLPOP', 'jobs', '0');
+      await switchOverDuring(() => sendWaitingPipeline(HELD_BYTES_MAX + 2, false));
+      await askAt('n2', 'RPUSH jobs job');
+      await scene.cluster.time.pass(100);
+      assert.deepEqual([await askAt('n2', 'LLEN jobs'), await askAt('n2', 'GET count')], [1, null]);
+      assert.ok(scene.client.isClosed);
+    });
+
+    it('keep the connection of an operator who uses go-redis', async () => {
+      await begin();
+      for (const words of ['CLIENT SETINFO lib-name go-redis', 'KAHUNA.CLUSTER NODES']) await scene.ask(words);
+      await scene.cluster.finished(switchOverAtN1());
+      await scene.cluster.time.pass(100);
+      assert.ok(!scene.client.isClosed);
+    });
+
     it('run the pipeline of a cluster client that has finished sending', async () => {
       await begin();
       for (const session of scene.nodes.get('n1').server.context.clients.all()) session.isClusterClient = true;

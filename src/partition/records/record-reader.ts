@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../base/errors.ts';
 import type { GroupId, Slot, Timestamp } from '../../base/ids.ts';
+import { endOfTick } from '../../base/pause.ts';
 import type { ProcessControl, Timers } from '../../base/platform.ts';
 import { encodeElementKey, encodeRecordKey } from '../../storage/data/keys.ts';
 import type { Prefetcher } from '../../storage/data/prefetcher.ts';
@@ -109,7 +110,7 @@ export class RecordReader {
 
   /** Lets other work of the node run between two steps of a long read. */
   nextTick(): Promise<void> {
-    return new Promise((resolve) => this.#timers.endOfTick(resolve));
+    return endOfTick(this.#timers);
   }
 
   /** The record keys of some pages of the string that a key holds. */

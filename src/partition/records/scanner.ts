@@ -18,10 +18,12 @@
  * recent cursors, otherwise by reading the slot from its beginning. If the key was deleted meanwhile, the slot is read
  * again from its beginning: SCAN may return a key twice, but never misses one that stayed.
  */
+import { mustExist } from '../../base/assert.ts';
 import { crc32 } from '../../base/checksum.ts';
 import { msOfTimestamp } from '../../base/hlc.ts';
 import { SLOT_COUNT, type Slot, type Timestamp } from '../../base/ids.ts';
 import { latin1Of } from '../../base/latin1.ts';
+import { endOfTick } from '../../base/pause.ts';
 import type { Random, Timers } from '../../base/platform.ts';
 import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
@@ -115,7 +117,7 @@ export class Scanner {
     const steps = this.#indexedPage(request, start, options);
     let step = steps.next();
     for (; step.done !== true; step = steps.next())
-      await (step.value ?? new Promise<void>((resolve) => this.#index?.timers.endOfTick(resolve)));
+      await (step.value ?? endOfTick(mustExist(this.#index, 'only an index takes steps').timers));
     if (step.value !== undefined) return step.value;
     const isWhole = fitsOnePage(request, options);
     const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share() * (isWhole ? WHOLE_BUDGETS : 1)));

@@ -52,9 +52,17 @@ export class FreezeWatch {
     this.#dueMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Input may be handled before the late timer, so whatever could run a request asks here first. */
-  isThawing(nowMs: number): boolean {
+  /**
+   * Begins a thaw if the process was frozen. Input may be handled before the late timer, so whatever could run or
+   * cancel a request calls this first.
+   */
+  check(nowMs = this.#host.platform.clock.monotonicMs()): void {
     if (nowMs >= this.#dueMs) this.#thaw(nowMs - this.#ranMs);
+  }
+
+  /** Includes `check`. */
+  isThawing(nowMs: number): boolean {
+    this.check(nowMs);
     return this.#state === 'thawing';
   }
 

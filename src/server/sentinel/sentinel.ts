@@ -60,11 +60,11 @@ export class Sentinel {
 
   /** Call it when the node accepts clients. */
   start(): void {
-    const { cluster, settings, freezeWatch, platform } = this.#host;
+    const { cluster, settings, freezeWatch } = this.#host;
     this.#state = 'serving';
     cluster.discovery.onChange = () => {
       // The router is about to repeat requests at a new leader.
-      freezeWatch.isThawing(platform.clock.monotonicMs());
+      freezeWatch.check();
       this.#updateSoon();
     };
     for (const name of ['port', 'tls-port', 'cluster-announce-port', 'cluster-announce-tls-port'] as const) {

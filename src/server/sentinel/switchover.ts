@@ -12,7 +12,7 @@
  *
  * Even EXTEND is held, because a late copy could shorten a lease that has since been extended.
  */
-import { sleep } from '../../base/pause.ts';
+import { endOfTick, sleep } from '../../base/pause.ts';
 import type { Platform } from '../../base/platform.ts';
 import { SENTINEL_LEAVE_MS, SENTINEL_READ_REPLIES_MS } from '../limits.ts';
 import type { Pause } from '../clients/pause.ts';
@@ -32,7 +32,6 @@ export interface SwitchoverHost {
 export async function switchOver(host: SwitchoverHost, answerMs: number, appointSuccessor: () => void): Promise<void> {
   const { platform, pause, clients } = host;
   const deadlineMs = platform.clock.monotonicMs() + answerMs;
-  const endOfTick = (): Promise<void> => new Promise((resolve) => platform.timers.endOfTick(resolve));
   pause.holdForSwitchover(true);
   for (const session of [...clients.all()]) session.adjustReading();
 
@@ -46,11 +45,11 @@ export async function switchOver(host: SwitchoverHost, answerMs: number, appoint
   appointSuccessor();
   await sleep(platform, Math.min(SENTINEL_LEAVE_MS, answerMs / 2));
   // The timer may be late, and come before the sockets have been read.
-  await endOfTick();
+  await endOfTick(platform.timers);
   for (const session of [...clients.all()]) if (mayRepeatRequests(session)) session.expel();
   pause.holdForSwitchover(false);
   // The held writes begin at the end of the next tick. Until then, a drain would take their clients for idle.
-  await endOfTick();
+  await endOfTick(platform.timers);
 }
 
 /** A write may wait for admission or a rate limit before it reaches the pause, so any waiting request counts. */

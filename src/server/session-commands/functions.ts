@@ -1,5 +1,6 @@
 /** FUNCTION: the libraries of functions, which all nodes share. (FCALL is a data command.) */
 import { atOnce } from '../../base/in-steps.ts';
+import { endOfTick } from '../../base/pause.ts';
 import { BAD_DUMP, newerDump } from '../../commands/dumps/errors.ts';
 import { after, oneOf, optional, text, token } from '../../commands/framework/grammar.ts';
 import { Libraries } from '../../commands/framework/libraries.ts';
@@ -176,7 +177,7 @@ async function restoredLibraries({ platform, loadLibrary }: ServerContext, paylo
   let restored = Libraries.none;
   for (const code of codes) {
     // Each library may take as much time as FUNCTION LOAD: other clients are served in between.
-    if (libraries.length > 0) await new Promise<void>((resolve) => platform.timers.endOfTick(resolve));
+    if (libraries.length > 0) await endOfTick(platform.timers);
     const library = loadLibrary(code);
     if (library instanceof ErrorReply) return fail(library);
     if (restored.has(library.name)) return fail(genericError(`Library '${library.name}' already exists`));

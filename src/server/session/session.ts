@@ -258,17 +258,16 @@ export class Session extends SessionState implements ConnectionHandler, Applican
 
   /** `printf 'SET a b' | nc` half-closes: its requests are answered, but a command that would wait ends at once. */
   onEnd(): void {
-    const { freezeWatch, platform, tickQueue } = this.context;
     this.#isPeerDone = true;
-    if (freezeWatch.isThawing(platform.clock.monotonicMs())) this.kill();
-    else tickQueue.mark(this);
+    this.context.freezeWatch.check();
+    this.adjustReading();
+    this.context.tickQueue.mark(this);
   }
 
   onClose(error?: Error): void {
     this.#linger?.cancel();
     this.#server.clients.gone(this);
-    // If this is the first event after a freeze, the thaw must begin before the requests are cancelled.
-    this.context.freezeWatch.isThawing(this.context.platform.clock.monotonicMs());
+    this.context.freezeWatch.check();
     if (this.#isClosed) return;
     if (error !== undefined)
       this.context.log.debug('a client connection failed', { client: this.id, error: error.message });
@@ -349,7 +348,6 @@ export class Session extends SessionState implements ConnectionHandler, Applican
   }
 
   holdForThaw(): void {
-    if (this.#isClosed) return;
     this.#stalls.add(STALL.thawing);
     this.adjustReading();
   }
@@ -359,6 +357,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
    * closes it at once if the client may have left, because the router drops unsent writes only during the thaw.
    */
   adjustReading(): void {
+    if (this.#isClosed) return;
     const isInSwitchover = this.context.pause.isSwitchingOver && !this.ignoresSwitchover;
     this.#input.adjustReading(this.#stalls.bits, this.keptLeases !== null || isInSwitchover);
     if (this.#stalls.has(STALL.thawing) && this.mayHaveLeft) this.kill();

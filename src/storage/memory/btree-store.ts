@@ -7,6 +7,7 @@
  */
 // The package's main class is a default export of CommonJS, which loaders import in different ways.
 import { BTreeEx } from 'sorted-btree/extended/index.js';
+import { endOfTick } from '../../base/pause.ts';
 import type { Timers } from '../../base/platform.ts';
 import {
   type KeyValueStore,
@@ -90,7 +91,7 @@ export class BTreeStore implements KeyValueStore {
     return {
       nextv: async (countMax) => {
         // Without a pause, a reader of a long range would block the event loop.
-        await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
+        await endOfTick(this.#timers);
         const entries: StoreEntry[] = [];
         for (let bytes = 0; entries.length < countMax && bytes <= READ_BYTES_MAX;) {
           const next = pairs.next();

@@ -1,4 +1,5 @@
 import { mustExist } from '../../base/assert.ts';
+import { endOfTick } from '../../base/pause.ts';
 import type { Disk, Timers } from '../../base/platform.ts';
 
 /** The operations of a disk that read and write files as a whole. */
@@ -24,7 +25,7 @@ export class MemoryFiles implements WholeFiles {
 
   async readFile(path: string): Promise<Buffer> {
     // Without a pause, a reader of many files would block the event loop.
-    await new Promise<void>((resolve) => this.#timers.endOfTick(resolve));
+    await endOfTick(this.#timers);
     return mustExist(this.#files.get(path), `${path} was written`);
   }
 
