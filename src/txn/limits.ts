@@ -32,20 +32,17 @@ export const LOCK_STEP_TIMEOUTS = 0.25;
 /** Keys that an interactive transaction may read or write. */
 export const TRANSACTION_KEYS_MAX = 10_000;
 /**
- * Restarts of an evaluation after which a script that lacks a key is suspended instead. Further ones also have a time
+ * Restarts of an evaluation after which a script or an EXEC is suspended instead. Further ones also have a time
  * limit (evaluator.ts).
  */
 export const RESTARTS_BEFORE_SUSPENSION = 16;
-/**
- * Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. An EXEC restarts for
- * each remote call, so it reaches the copy of a collection only if this exceeds CALLS_BEFORE_LONG_COPY.
- */
+/** Restarts of an evaluation that cannot be suspended, in one attempt. Their cost is quadratic. */
 export const RESTARTS_MAX = 2_000;
 /** Time that a request which shows its revision first allows for its preparation, besides a round trip, in ms. */
 export const PREPARE_MARGIN_MS = 4;
 /**
  * The time in which a request discovers keys does not count against its deadline, up to this age of the request, in
- * command timeouts. An evaluation may keep restarting for as long.
+ * command timeouts. An evaluation may keep restarting, or an EXEC be suspended, for as long.
  */
 export const DISCOVERY_TIMEOUTS_MAX = 24;
 /**

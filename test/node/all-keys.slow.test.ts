@@ -81,6 +81,19 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.deepEqual(await client.call('EVAL', script, '0'), ['link1100', 0]);
   });
 
+  it('show the same time for all keys, also to a script that was suspended', async () => {
+    const { client } = await open({}, { members: THREE, latencyMs: 5 });
+    const keys = names('k', 100);
+    const atMs = Number((await client.call('TIME'))[0]) * 1_000 + 600_000;
+    await exec(client, ...keys.map((key, i) => ['SET', key, `k${i + 1}`, 'PXAT', `${atMs}`]));
+    const script = `redis.call('DBSIZE') local key, ttls = 'k0', {}
+      for i = 1, 100 do ttls[i] = redis.call('PTTL', key) key = redis.call('GET', key) end
+      return ttls`;
+    const ttls = (await client.call('EVAL', script, '0')) as number[];
+    // Each partition keeps the time at which it was locked.
+    assert.ok(Math.max(...ttls) - Math.min(...ttls) < 100, ttls.join(' '));
+  });
+
   it('cover all partitions, whichever keys a script declares', async () => {
     const { client } = await open();
     await fill(client, KEYS);

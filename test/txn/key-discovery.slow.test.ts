@@ -310,6 +310,29 @@ describe('a script whose keys each depend on the one before', () => {
     assert.match(await evaluate(17), /^-ERR a request over several partitions may restart for \d+ ms/);
   });
 
+  /** Evaluates an EXEC whose commands each lack their key, which takes `roundMs` to fetch. */
+  async function evaluateExec(count: number, roundMs: number, value: string): Promise<string> {
+    const world = await createWorld();
+    const view = new TransactionView(world);
+    view.source.heard(1, 1);
+    const supply = ({ names }): void => {
+      world.nowMs += roundMs;
+      for (const name of names) view.source.add(name, { version: 1, object: { value, expiresAtMs: 0 } });
+    };
+    const hooks = { begin: () => view.begin(2), isWanted: () => true, supply };
+    const request = world.request({ calls: upTo(count).map((i) => ['EXISTS', key(i)]) });
+    return shown((await new Evaluator(request, view, world, hooks).run()).reply);
+  }
+
+  it('ends a suspended EXEC after two minutes', async () => {
+    assert.equal(await evaluateExec(100, 1_000, 'x'), `*100${' :1'.repeat(100)}`);
+    assert.match(await evaluateExec(130, 1_000, 'x'), /^-ERR a request over several partitions may restart for/);
+  });
+
+  it('does not count the keys of a suspended EXEC as undeclared', async () => {
+    assert.equal(await evaluateExec(300, 0, 'x'.repeat(1024 * 1024)), `*300${' :1'.repeat(300)}`);
+  });
+
   it('runs at a point in time', async () => {
     const world = await withChain(1_100);
     assert.equal(await runInPast(world, ['EVAL_RO', `${FOLLOW} return n`, '0']), ':1100');

@@ -11,12 +11,18 @@ import type { Reply } from '../../src/resp/reply.ts';
 import { InteractiveTransaction } from '../../src/txn/interactive/interactive.ts';
 import { AsOfReads } from '../../src/txn/past/as-of-reads.ts';
 import { Coordinator } from '../../src/txn/coordinator.ts';
-import { CALLS_BEFORE_LONG_COPY, CALLS_BEFORE_SHORT_COPY } from '../../src/txn/limits.ts';
+import {
+  CALLS_BEFORE_LONG_COPY,
+  CALLS_BEFORE_SHORT_COPY,
+  RESTARTS_BEFORE_SUSPENSION,
+  RESTARTS_MAX,
+} from '../../src/txn/limits.ts';
 import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
 import { method } from '../simulation/planted/patch.ts';
 import { RemoteCalls } from '../../src/txn/evaluation/remote-calls.ts';
+import { Fetcher } from '../../src/txn/fetch/fetcher.ts';
 import { Reconnaissance } from '../../src/txn/fetch/reconnaissance.ts';
 
 const MANY = 200;
@@ -40,6 +46,22 @@ function withoutPredictions(): void {
     restore = method(Reconnaissance.prototype, 'supply', () => () => Promise.resolve(false));
   });
   after(() => restore());
+}
+
+/** The number of times that the method is called during the work. */
+async function countCalls(prototype, name: string, work: () => Promise<unknown>): Promise<number> {
+  let count = 0;
+  const restore = method(
+    prototype,
+    name,
+    (original) =>
+      function (...args) {
+        count++;
+        return original.apply(this, args);
+      },
+  );
+  await work().finally(restore);
+  return count;
 }
 
 async function addScripts(): Promise<void> {
@@ -201,7 +223,7 @@ describe('a transaction with a remote large collection', () => {
     assert.equal(await world.ask('HLEN', '2hash'), `:${MANY + 8}`);
   });
 
-  it('does the same for EXEC, which restarts for each of these calls', async () => {
+  it('does the same for EXEC', async () => {
     const world = await withLarge();
     await world.ask('HSET', '2hash', 'long', 'x'.repeat(1024 * 1024));
     const count = CALLS_BEFORE_LONG_COPY + 10;
@@ -211,6 +233,49 @@ describe('a transaction with a remote large collection', () => {
     ]);
     assert.doesNotMatch(await world.run(...calls.flat()), /ERR/);
     assert.equal(await world.ask('GET', '1a'), `$4 ${count}`);
+  });
+
+  it('suspends EXEC instead of restarting it, however many collections it uses', async () => {
+    const world = await Partitions.create();
+    const keys = Array.from({ length: RESTARTS_MAX + 10 }, (_, i) => `${2 + (i % 2)}list${i}`);
+    for (const key of keys) await world.ask('RPUSH', key, 'first', 'x'.repeat(2_000), 'last');
+    const calls = keys.flatMap((key) => [
+      ['INCR', '1a'],
+      ['LPOS', key, 'last'],
+    ]);
+    const expected = `*${calls.length} ${keys.map((_, i) => `:${i + 1} :2`).join(' ')}`;
+    const run = async () => assert.equal(await world.run(...calls), expected);
+    const runCount = await countCalls(RemoteCalls.prototype, 'begin', run);
+    assert.ok(runCount <= RESTARTS_BEFORE_SUSPENSION + 1, `${runCount} runs`);
+    assert.equal(await world.ask('GET', '1a'), `$4 ${keys.length}`);
+  });
+
+  it('gives a suspended EXEC the replies and changes that it has in one partition', async () => {
+    const outcomeIn = async ([hash, set, other]: readonly string[]) => {
+      const world = await Partitions.create();
+      await world.ask('HSET', hash, 'long', 'x'.repeat(SENT_COLLECTION_BYTES_MAX), 'text', 'abc');
+      for (const key of [set, other])
+        await world.ask('SADD', key, 'x'.repeat(SENT_COLLECTION_BYTES_MAX), ...names(key[1]));
+      const calls = Array.from({ length: 30 }, (_, i) => [
+        ['HINCRBY', hash, `n${i % 4}`, `${i}`],
+        ['HINCRBY', hash, 'text', '1'],
+        ['SMOVE', set, other, `s${i % 20}`],
+        ['SISMEMBER', other, `s${i}`],
+        ['HDEL', hash, `n${i % 3}`],
+      ]);
+      const reply = await world.run(...calls.flat());
+      const left = [await world.ask('HMGET', hash, 'n0', 'n1', 'n2', 'n3'), await world.ask('SCARD', set)];
+      return [reply, ...left, await world.ask('SCARD', other)];
+    };
+    assert.deepEqual(await outcomeIn(['1hash', '2set', '3other']), await outcomeIn(['2hash', '2set', '2other']));
+  });
+
+  it('still sends consecutive commands together once EXEC is suspended', async () => {
+    const world = await withLarge();
+    for (const key of ['2set', '3set']) await world.ask('SADD', key, 'x'.repeat(SENT_COLLECTION_BYTES_MAX));
+    const keys = Array.from({ length: 3 * RESTARTS_BEFORE_SUSPENSION }, (_, i) => `${2 + (i % 2)}set`);
+    await world.run(...keys.flatMap((key, i) => Array(3).fill(['SISMEMBER', key, `m${i}`])));
+    assert.equal(world.lines.filter((line) => line.includes('CALL')).length, keys.length);
   });
 
   it('copies a list from which a script keeps moving elements to another partition', async () => {
@@ -269,19 +334,10 @@ describe('a transaction with a remote large collection', () => {
     const ids = Array.from({ length: 80 }, (_, i) => `${3 + Math.floor(i / 2)}-0`);
     assert.deepEqual([reply.match(/\d+-0/g), countOf('CALL'), countOf('COPY')], [ids, 2 * CALLS_BEFORE_SHORT_COPY, 2]);
     assert.match(await world.ask('XPENDING', streams[0], 'g'), /^\*4 :42 /);
-    // A copy after the other would restart the evaluation for each stream.
-    let runCount = 0;
-    const restore = method(
-      RemoteCalls.prototype,
-      'begin',
-      (begin) =>
-        function (...args) {
-          runCount++;
-          return begin.apply(this, args);
-        },
-    );
-    await world.run(...Array(CALLS_BEFORE_SHORT_COPY + 1).fill(read(streams.slice(2)))).finally(restore);
-    assert.ok(runCount <= CALLS_BEFORE_SHORT_COPY + 3, `${runCount} runs`);
+    // A copy after the other would take a round trip for each stream.
+    const reads = Array(CALLS_BEFORE_SHORT_COPY + 1).fill(read(streams.slice(2)));
+    const roundCount = await countCalls(Fetcher.prototype, 'supply', () => world.run(...reads));
+    assert.ok(roundCount <= CALLS_BEFORE_SHORT_COPY + 2, `${roundCount} rounds`);
   });
 
   it('moves elements between two large collections', async () => {

@@ -299,19 +299,19 @@ interface Nesting {
   readonly fetching?: Fetching | undefined;
 }
 
-/** How a script runs on a view whose keys are fetched from other nodes (txn/evaluation/evaluator.ts, txn/fetch/reconnaissance.ts). */
+/** How a script or an EXEC runs on a view whose keys are fetched from other nodes (txn/evaluation/evaluator.ts). */
 export interface Fetching {
-  /** The view guesses the keys that it lacks. Nothing that the script does may be visible outside of the view. */
+  /** The view guesses the keys that it lacks. Nothing that the request does may be visible outside of the view. */
   readonly isSpeculative: boolean;
   /** True from a call of `suspendable` that has returned undefined until its need is met. */
   readonly isSuspended: boolean;
-  /** Counts one unit of work: a command, or an interval of instructions. False if the script must stop. */
+  /** Counts one unit of a script's work: a command, or an interval of instructions. False if it must stop. */
   countWork(): boolean;
   /**
    * Calls `run`, which runs one command on `keys`. If the command lacks something, the view may undo it and return
    * undefined instead of throwing NotResident. The caller must then pause, and repeat the command afterwards.
    */
-  suspendable(run: () => Reply, keys: () => readonly KeyRef[]): Reply | undefined;
+  suspendable<T>(run: () => T, keys: () => readonly KeyRef[]): T | undefined;
 }
 
 /** The request that is being evaluated. */

@@ -7,6 +7,7 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
+import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
@@ -15,6 +16,8 @@ import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
 import type { JobCall, JobTransaction } from './job.ts';
+
+type RunCommand = (command: DataCommand) => Reply;
 
 /** Answers as EXEC does. A command that fails changes nothing and does not undo the others. May throw Unfinished. */
 export function runTransaction(view: View, args: Args, transaction: JobTransaction): Reply {
@@ -42,7 +45,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   }));
   if (checks.some(({ namespace, key, version }) => !view.isUnchanged(namespace, key, version))) return NULL_ARRAY;
   const absent = checks.length === 0 ? null : AbsentKeys.ofWatched(view, checks);
-  const run = (command: DataCommand): Reply => runNotingAbsence(view, command, args, absent);
+  const run: RunCommand = (command) => runNotingAbsence(view, command, args, absent);
   for (const call of calls) mustAdmit(view, call);
   const replies: Reply[] = [];
   const size = new AnswerSize(view);
@@ -50,7 +53,11 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
     if (replies.length > 0) yield;
     const savepoint = view.savepoint();
     try {
-      const reply = runCall(view, args, call, run);
+      let reply = runOrSuspend(view, args, call, run);
+      while (reply === undefined) {
+        yield;
+        reply = runOrSuspend(view, args, call, run);
+      }
       replies.push(reply instanceof Unfinished ? yield* reply.steps : reply);
     } catch (thrown) {
       replies.push(replyOfFailure(view, savepoint, thrown));
@@ -61,12 +68,24 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   return replies;
 }
 
+/** As `runCall`. Undefined if the command must be repeated after a pause, in which the view fetches what it lacks. */
+function runOrSuspend(view: View, args: Args, call: JobCall, run: RunCommand): Reply | Unfinished | undefined {
+  const { command, argv, database } = call;
+  // A script suspends its own commands, and a repeated command about all keys could choose other keys each time.
+  if (view.fetching === undefined || command.script !== null || command.allKeys !== null)
+    return runCall(view, args, call, run);
+  return view.fetching.suspendable(
+    () => runCall(view, args, call, run),
+    () => keyNamesIfValid(command, argv, view.namespaceOf(database)),
+  );
+}
+
 /** Starts one of several commands of a request. */
 export function runCall(
   view: View,
   args: Args,
   call: JobCall,
-  run = (command: DataCommand): Reply => view.run(command, args),
+  run: RunCommand = (command) => view.run(command, args),
 ): Reply | Unfinished {
   if (call.command.allKeys !== null) view.beforeAllKeys();
   args.reset(call.argv, view.namespaceOf(call.database));

@@ -60,7 +60,7 @@ export class FreezeWatch {
     if (nowMs >= this.#dueMs) this.#thaw(nowMs - this.#ranMs);
   }
 
-  /** Includes `check`. */
+  /** Calls `check` first. */
   isThawing(nowMs: number): boolean {
     this.check(nowMs);
     return this.#state === 'thawing';

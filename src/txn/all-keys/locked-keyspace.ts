@@ -50,6 +50,11 @@ export class LockedKeyspace extends FetchedKeys implements Keyspace, Databases {
     this.#randomCursors = [];
   }
 
+  /** The partitions keep reporting the time at which they were locked. */
+  protected override stopped(nowMs: number): number {
+    return nowMs;
+  }
+
   // -------------------------------------------------------------------------------------------------------------
   // Single keys
 

@@ -31,7 +31,7 @@ export type Evaluation = { readonly reply: Reply; readonly isAborted?: true } | 
 
 /**
  * Calls `first`, and takes the remaining steps over as many ticks of the event loop as they need; nothing else may
- * change the view meanwhile. Null if the answer is not wanted any more. Throws Unfinished if a script is suspended.
+ * change the view meanwhile. Null if the answer is not wanted any more. Throws Unfinished if the request is suspended.
  */
 export async function runOverTicks(
   first: () => Reply,

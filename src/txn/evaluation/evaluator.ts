@@ -1,13 +1,14 @@
 /**
  * Evaluates one request at its coordinator, on a view that lacks keys until they are fetched.
  *
- * Problem: a script computes the names of its keys, so each of them is discovered only when the script reaches it. If
- * the evaluation restarted for each key, its cost would be quadratic.
+ * Problem: a script computes the names of its keys, and each command of a script or an EXEC may need a remote call. If
+ * the evaluation restarted for each of these needs, its cost would be quadratic.
  *
- * Idea: the command that lacks something is undone, and the script is suspended in it. When the hook `supply` has
- * fetched it, the command is repeated and the script continues. A suspended script occupies a Lua engine, which costs
- * much more than a short run, so an evaluation restarts a few times first. It also restarts where a script cannot pause
- * (scripting/threads.ts), and for commands outside of scripts, which ask for their keys in batches.
+ * Idea: the command that lacks something is undone, and the request is suspended in it. When the hook `supply` has
+ * fetched it, the command is repeated and the request continues. An evaluation restarts a few times first, because a
+ * restart renews its time and its revision, and a suspended script occupies a Lua engine. It also restarts where it
+ * cannot be suspended: in a shared batch, in a command that has paused or covers all keys, where a script cannot pause
+ * (scripting/threads.ts), and for a single command, which asks for its keys in batches.
  *
  * Invariants:
  * - During a suspension, keys are only added to the view's source. Nothing else changes the view.
@@ -34,7 +35,7 @@ export interface EvaluatorHooks {
   readonly isWanted: () => boolean;
   /** Adds what the evaluation needs to the view's source. An exception ends the evaluation. */
   readonly supply: (need: NotResident, workSoFar: number) => Promise<void>;
-  /** True if a script must always restart, because `supply` looks at the changes of the requests before it. */
+  /** True if the request must always restart, because `supply` looks at the changes of the requests before it. */
   readonly mustRestart?: boolean;
 }
 
@@ -51,6 +52,8 @@ export class Evaluator implements Fetching {
   readonly #node: Node;
   readonly #hooks: EvaluatorHooks;
   #runCount = 0;
+  /** Runs, and suspensions outside of scripts. A script has a time limit of its own. */
+  #roundCount = 0;
   #firstRunMs = 0;
   #maySuspend = false;
   /** The state of the view, and the monotonic time in ms, at the start of the present run. */
@@ -61,7 +64,7 @@ export class Evaluator implements Fetching {
   #steps: Steps | null = null;
   /** Number of times that the present command was suspended. */
   #repetitions = 0;
-  /** Memory of the keys that were fetched during suspensions. */
+  /** Memory of the keys that were fetched for suspended scripts. */
   #fetchedBytes = 0;
 
   constructor(request: Evaluated, view: Overlay<KnownKeys>, node: Node, hooks: EvaluatorHooks) {
@@ -124,7 +127,7 @@ export class Evaluator implements Fetching {
     return true;
   }
 
-  suspendable(run: () => Reply, keys: () => readonly KeyName[]): Reply | undefined {
+  suspendable<T>(run: () => T, keys: () => readonly KeyName[]): T | undefined {
     const view = this.#view;
     const { hits, misses } = view;
     const savepoint = this.#maySuspend && this.#hooks.mustRestart !== true ? view.savepoint() : null;
@@ -149,7 +152,7 @@ export class Evaluator implements Fetching {
     }
   }
 
-  /** A run that has paused occupies an engine anyway, and a restart would show its commands to MONITOR twice. */
+  /** A run that has paused is expensive to repeat, and MONITOR would show the commands of its script twice. */
   readonly #afterPause = (): boolean => {
     this.#maySuspend = true;
     return this.#hooks.isWanted();
@@ -166,11 +169,15 @@ export class Evaluator implements Fetching {
     this.#work = 0;
     this.#repetitions = 0;
     this.#maySuspend ||= this.#runCount >= RESTARTS_BEFORE_SUSPENSION;
-    // The first restarts are exempt, because each may wait for the copy of a long collection.
+    return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : this.#countRound();
+  }
+
+  /** Returns the error if many rounds have taken too long. */
+  #countRound(): ErrorReply | null {
+    // The first rounds are exempt, because each may wait for the copy of a long collection.
+    if (this.#roundCount++ <= RESTARTS_BEFORE_SUSPENSION) return null;
     const limitMs = DISCOVERY_TIMEOUTS_MAX * this.#node.commandTimeoutMs;
-    if (this.#runCount > RESTARTS_BEFORE_SUSPENSION && nowMs - this.#firstRunMs > limitMs)
-      return restartsTooSlow(limitMs);
-    return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : null;
+    return this.#node.clock.monotonicMs() - this.#firstRunMs > limitMs ? restartsTooSlow(limitMs) : null;
   }
 
   #suspend(steps: Steps, lack: Missing): Missing {
@@ -181,10 +188,11 @@ export class Evaluator implements Fetching {
     return lack;
   }
 
-  /** The lack has been met. Returns the error if too much was fetched. */
+  /** The lack has been met. Returns the error if the request has taken too long, or its script has fetched too much. */
   #resume(): ErrorReply | null {
     const lack = this.#lack;
     this.#lack = null;
+    if (this.#view.script === null) return this.#countRound();
     if (lack instanceof NotFetched) this.#fetchedBytes += fetchedBytes(this.#view.source, lack.names);
     return this.#fetchedBytes > this.#node.readBytesMax ? discoveredKeysTooLarge(this.#node.readBytesMax) : null;
   }

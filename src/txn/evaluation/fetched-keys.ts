@@ -107,7 +107,7 @@ export class FetchedKeys implements KnownKeys {
   /** Bytes of all elements that were fetched. */
   elementBytes = 0;
   /**
-   * Set while a suspended script keeps the time still. Returns the ms that have passed since, which are subtracted from
+   * Set while a suspended request keeps the time still. Returns the ms that have passed since, which are subtracted from
    * the times that partitions report.
    */
   stoppedForMs: (() => number) | null = null;
@@ -167,7 +167,7 @@ export class FetchedKeys implements KnownKeys {
     if (changeOf(found) !== changeOf(state.found)) [state.parts, state.fullyLoaded] = [NO_PARTS, null];
     this.settled = Math.max(this.settled, settled);
     state.found = found;
-    state.baseMs = (answer === undefined ? nowMs : this.#stopped(nowMs)) - this.#passedMs;
+    state.baseMs = (answer === undefined ? nowMs : this.stopped(nowMs)) - this.#passedMs;
     state.stoppedClockMs = answer === undefined ? undefined : this.#stoppedClock(found.object, nowMs);
     state.wallAheadMs = wallMs - nowMs;
     state.checkedVersion = found.object === null ? Math.max(found.version, settled) : changeOf(found);
@@ -358,14 +358,14 @@ export class FetchedKeys implements KnownKeys {
 
   /** Records the time of the partition that an object comes from, and its leader's wall clock, ms. */
   heard(nowMs: number, wallMs: number): void {
-    this.#nowMs = Math.max(this.#nowMs, this.#stopped(nowMs));
+    this.#nowMs = Math.max(this.#nowMs, this.stopped(nowMs));
     if (this.stoppedForMs !== null && this.#wallMs !== 0) return;
     this.#wallMs = wallMs;
     this.#heardAtMs = 0;
   }
 
   /** A time that a partition reports now, as it was when the time of the transaction stopped. */
-  #stopped(nowMs: number): number {
+  protected stopped(nowMs: number): number {
     return nowMs - Math.ceil(this.stoppedForMs?.() ?? 0);
   }
 

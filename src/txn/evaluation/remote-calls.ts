@@ -105,9 +105,9 @@ export class RemoteCalls {
   #callCounts: KeyMap<number> | null = null;
   /** Number of answers that this evaluation has used. */
   position = 0;
-  /** The commands of EXEC, and the number of those that this evaluation has begun. */
+  /** The commands of EXEC, and the index of the last one that this evaluation has begun. */
   #calls: readonly JobCall[] = [];
-  #begun = 0;
+  #current = -1;
 
   constructor(source: FetchedKeys, writes: WriteSet, partitions: Partitions) {
     this.#source = source;
@@ -118,7 +118,7 @@ export class RemoteCalls {
   /** Begins an evaluation. `calls` are the commands of EXEC. */
   begin(calls: readonly JobCall[]): void {
     this.#calls = calls;
-    this.#begun = 0;
+    this.#current = -1;
     this.position = 0;
   }
 
@@ -174,8 +174,10 @@ export class RemoteCalls {
 
   /** Runs a command on the view, or in the partition of its elements. */
   run(view: Overlay, runnable: Runnable, args: Args): Reply {
-    // The commands of a script are not among those of EXEC.
-    const at = this.#calls[this.#begun]?.argv === args.argv ? this.#begun++ : -1;
+    // Each command of EXEC has its own `argv`, which tells it from the commands of a script, and from a repetition.
+    if (this.#calls[this.#current + 1]?.argv === args.argv) this.#current++;
+    if (!this.#source.hasHeads) return runnable.run(view, args);
+    const at = this.#calls[this.#current]?.argv === args.argv ? this.#current : -1;
     const command = dataCommandsByName.get(runnable.name);
     const sent = { name: runnable.name, argv: args.argv, database: args.database };
     const names = command === undefined ? [] : this.#elementKeys(command, sent);

@@ -80,7 +80,7 @@ export class TransactionView extends Overlay<FetchedKeys> {
   #run(command: Runnable, args: Args): Reply {
     const { argv, database } = args;
     try {
-      return this.source.hasHeads ? this.remote.run(this, command, args) : command.run(this, args);
+      return this.remote.run(this, command, args);
     } catch (thrown) {
       if (!(thrown instanceof LeaderNeeded)) throw thrown;
       this.#mustBeAlone();

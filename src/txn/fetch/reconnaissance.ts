@@ -105,16 +105,17 @@ export class Reconnaissance {
 
   /** Null if a run has found nothing, or is not worth its cost. */
   async #predict({ requests, earlier, realWork, isWanted }: Run): Promise<Prediction | null> {
+    this.#credit += CREDIT_PER_ROUND;
+    if (this.#credit < 0) return null;
     const calls = requests.flatMap(callsOf);
     const scriptCount = calls.filter(({ command }) => command.script !== null).length;
     // A single command asks for its keys in batches.
     if (calls.length < 2 && scriptCount === 0) return null;
     this.#fetchedBytes += fetchedBytes(this.#real.source, this.#last);
     this.#last = [];
-    this.#credit += CREDIT_PER_ROUND;
     const horizon = HORIZON_MIN + HORIZON_GROWTH * (realWork + calls.length) + HORIZON_PER_SCRIPT * scriptCount;
     const bytes = this.#fetchedBytes + (this.#real.source.elementBytes ?? 0);
-    if (this.#credit < 0 || this.#foundCount > 2 * horizon || bytes > this.#node.readBytesMax) return null;
+    if (this.#foundCount > 2 * horizon || bytes > this.#node.readBytesMax) return null;
     this.#parts.callCount = calls.length;
     const source = new GuessedKeys({ source: this.#real.source, earlier, parts: this.#parts }, horizon);
     const view = new SpeculativeView(source, this.#real.remote?.answeredCalls() ?? []);
@@ -162,7 +163,7 @@ class SpeculativeView extends Overlay<GuessedKeys> implements Fetching {
     return this.source.spend(1);
   }
 
-  suspendable(run: () => Reply): Reply {
+  suspendable<T>(run: () => T): T {
     return run();
   }
 
