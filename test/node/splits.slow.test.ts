@@ -3,6 +3,7 @@ import { strict as assert } from 'node:assert';
 import { Members } from '../../src/cluster/members/members.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
+import { COUNT_CONCURRENCY } from '../../src/partition/records/key-count.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
@@ -86,6 +87,42 @@ describe('a split', () => {
     await partitionsOf(cluster, [node], 2);
     assert.deepEqual(cluster.failures, []);
     await cluster.finished(node.close(0));
+  });
+
+  it('stops counting keys, without a warning, at a node that no longer leads', async () => {
+    const scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n1');
+    await scene.client.call('MSET', ...Array.from({ length: 2_000 }, (_, i) => [`k${i}`, 'v']).flat());
+    const { data } = scene.nodes.get('n1').cluster.engine.replicas.get(1);
+    const gate = Promise.withResolvers();
+    const counted = { reads: 0, isReleased: false };
+    const restore = method(data, 'snapshot', (take) => (concurrency) => {
+      const snapshot = take.call(data, concurrency);
+      if (concurrency !== COUNT_CONCURRENCY) return snapshot;
+      const iterate = (range) => {
+        const iterator = snapshot.iterate(range);
+        const next = (...limits) => {
+          counted.reads++;
+          return gate.promise.then(() => iterator.next(...limits));
+        };
+        return { next, close: () => iterator.close() };
+      };
+      const release = () => {
+        counted.isReleased = true;
+        snapshot.release();
+      };
+      return { historyFloor: snapshot.historyFloor, iterate, release };
+    });
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.cluster.time.until(() => counted.reads > 0);
+    await scene.lead('n2', 1);
+    gate.resolve();
+    await scene.cluster.time.until(() => counted.isReleased);
+    restore();
+    assert.equal(counted.reads, COUNT_CONCURRENCY);
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    assert.ok(!scene.cluster.events.some((line) => line.endsWith('a partition could not be split')));
+    await scene.close();
   });
 
   it('hands on all answers at a follower that applies the last writes and the split in one batch', async () => {

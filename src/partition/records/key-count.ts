@@ -3,7 +3,7 @@ import { allWhenSettled } from '../../base/when-settled.ts';
 import { namespaceOfRecord, slotRange } from '../../storage/data/keys.ts';
 import { MvccIterator } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
-import type { DataSnapshot, RecordRange } from '../../storage/data/types.ts';
+import type { RecordRange, RecordSource } from '../../storage/data/types.ts';
 import { decodeKeyRecord, hasIdSlots } from '../../values/codec.ts';
 import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../values/value.ts';
 import type { KeyCounts } from './entry-format.ts';
@@ -23,7 +23,7 @@ interface CountedKeys extends KeyCounts {
 
 /** `state`: that of the partition when the snapshot was taken. */
 export async function countKeys(
-  snapshot: DataSnapshot,
+  snapshot: RecordSource,
   { flushedAt }: Pick<PartitionState, 'flushedAt'>,
   { first, last }: SlotSpan,
 ): Promise<CountedKeys> {

@@ -7,7 +7,7 @@ import { slotOfId } from '../../base/subrecord-ids.ts';
 import { decodeRecordKey, namespaceOfRecord, slotOfRecord, slotRange } from '../../storage/data/keys.ts';
 import { MvccIterator, type Version } from '../../storage/data/mvcc-iterator.ts';
 import { selectKeys } from '../../storage/data/selectors.ts';
-import type { DataSnapshot } from '../../storage/data/types.ts';
+import type { RecordSource } from '../../storage/data/types.ts';
 import { decodeKeyRecord, hasIdSlots } from '../../values/codec.ts';
 import { DATABASE_COUNT } from '../../values/value.ts';
 import { flushesOf, type PartitionState } from './partition-state.ts';
@@ -33,7 +33,7 @@ export function isAcross(at: Slot, one: Slot, other: Slot): boolean {
 
 /** `state`: that of the partition when the snapshot was taken. */
 export async function findSeparatedKeys(
-  snapshot: DataSnapshot,
+  snapshot: RecordSource,
   state: PartitionState,
   { first, last, at }: SlotSpan & { readonly at: Slot },
 ): Promise<SeparatedKeys> {

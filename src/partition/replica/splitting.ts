@@ -12,6 +12,7 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
+import type { RecordSource } from '../../storage/data/types.ts';
 import type { KeyCounts } from '../records/entry-format.ts';
 import { COUNT_CONCURRENCY, countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
@@ -66,7 +67,12 @@ export async function splitPartition(
   const leaving = leader.countLeaving(at);
   if (leaving === null) return { reason: 'a long command is running' };
   const { first, last } = replica.slots;
-  const found = await examine(replica, leaving.after, at);
+  const hasEnded = (): boolean => replica.leadership.leaderState !== leader;
+  const found = await examine(replica, leaving.after, at, hasEnded).catch((error: unknown) => {
+    // At a shutdown the store closes under the reads, which is no damage.
+    if (hasEnded()) return null;
+    throw error;
+  });
   if (replica.leadership.activeLeaderState() !== leader) return LEADER_CHANGED;
   if (found === null) return { reason: 'a scrub or a long command has interrupted the count of its keys' };
   const { counts: before, separated } = found;
@@ -101,7 +107,7 @@ export function areVotersReady({ core, members }: Replica): boolean {
  * Counts the keys from slot `at` on, as of an entry. The other keys are counted too: with a record too many or too few
  * at this leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
  */
-async function examine(replica: Replica, index: number, at: Slot): Promise<Examined | null> {
+async function examine(replica: Replica, index: number, at: Slot, hasEnded: () => boolean): Promise<Examined | null> {
   const { first, last } = replica.slots;
   const data = await new Promise<DataAtIndex | null>((resolve) => {
     whenAppliedExactly(replica, index, resolve, COUNT_CONCURRENCY);
@@ -109,8 +115,9 @@ async function examine(replica: Replica, index: number, at: Slot): Promise<Exami
   if (data === null) return null;
   try {
     const state = decodePartitionState(data.state);
-    const staying = await countKeys(data.snapshot, state, { first, last: at - 1 });
-    const leaving = await countKeys(data.snapshot, state, { first: at, last });
+    const source = untilEnded(data.snapshot, hasEnded);
+    const staying = await countKeys(source, state, { first, last: at - 1 });
+    const leaving = await countKeys(source, state, { first: at, last });
     for (const [namespace, count] of state.keyCounts.entries()) {
       const found = (staying.keys[namespace] ?? 0) + (leaving.keys[namespace] ?? 0);
       if (found === count) continue;
@@ -119,9 +126,23 @@ async function examine(replica: Replica, index: number, at: Slot): Promise<Exami
       );
     }
     const mayBeSeparated = staying.hasRenamed || leaving.hasRenamed || replica.data.hasHistory;
-    const separated = mayBeSeparated ? await findSeparatedKeys(data.snapshot, state, { first, last, at }) : NONE;
+    const separated = mayBeSeparated ? await findSeparatedKeys(source, state, { first, last, at }) : NONE;
     return { counts: leaving, separated };
   } finally {
     data.snapshot.release();
   }
+}
+
+/** The reads fail once the leadership has ended, because counting a large partition takes most of the node's CPU time. */
+function untilEnded(source: RecordSource, hasEnded: () => boolean): RecordSource {
+  return {
+    historyFloor: source.historyFloor,
+    iterate: (range, options) => {
+      const iterator = source.iterate(range, options);
+      return {
+        next: (...limits) => (hasEnded() ? Promise.reject(new Error(LEADER_CHANGED.reason)) : iterator.next(...limits)),
+        close: () => iterator.close(),
+      };
+    },
+  };
 }
