@@ -1,5 +1,5 @@
 /** Deletes the old versions of a store that are not kept any more (history-keeper.ts), in short rounds. */
-import type { Pacer } from '../../base/pacer.ts';
+import { Pacer } from '../../base/pacer.ts';
 import type { GroupId, LogIndex } from '../../base/ids.ts';
 import type { Platform } from '../../base/platform.ts';
 import { StoredDamage } from '../../storage/data/damage.ts';
@@ -23,11 +23,10 @@ const NOWHERE = { index: Number.POSITIVE_INFINITY, term: Number.POSITIVE_INFINIT
 const LOW_DISK_HISTORY = { afterMs: 10_000, retentionMs: 1_000 } as const;
 
 export interface CollectorOptions {
-  readonly platform: Pick<Platform, 'clock' | 'process'>;
+  readonly platform: Pick<Platform, 'clock' | 'timers' | 'process'>;
   readonly data: DataStore;
   /** Absent if nothing is stored on a disk. */
   readonly space?: DiskSpace;
-  readonly pace?: Pacer;
   /** Asks for `runDue` at this monotonic time (ms), or soon after. */
   readonly wakeAt: (atMs: number) => void;
 }
@@ -36,6 +35,8 @@ export class VersionCollector {
   readonly #options: CollectorOptions;
   readonly #history: HistoryKeeper;
   readonly #replicas: ReadonlyMap<GroupId, Replica>;
+  /** A sweep reads the whole store, as after each start. Without pauses, it would slow down even a few clients. */
+  readonly #pace: Pacer;
   #isCollecting = false;
   /** Time of the next round; Infinity if no version can have become old. */
   #collectAtMs = Number.POSITIVE_INFINITY;
@@ -45,6 +46,7 @@ export class VersionCollector {
     this.#options = options;
     this.#history = history;
     this.#replicas = replicas;
+    this.#pace = new Pacer(options.platform, 'always');
   }
 
   /** After the replicas that the node finds at its start were opened. */
@@ -114,7 +116,7 @@ export class VersionCollector {
     const floor = this.#history.collectFloor(times, isLow && space.lowForMs >= afterMs ? retentionMs : undefined);
     if (floor === null) return Number.POSITIVE_INFINITY;
     this.#isCollecting = true;
-    const endStep = isLow ? undefined : this.#options.pace?.beginStep();
+    const endStep = isLow ? undefined : this.#pace.beginStep();
     this.#options.data.collect(floor, COLLECT_STEPS_MAX).then(
       (isDone) => {
         this.#isCollecting = false;
