@@ -1,9 +1,9 @@
 /**
  * Measures the cost of keeping history, and whether the deletion of old versions keeps up. A real LevelDB takes
- * overwrites of random keys as a partition would apply them, and deletes old versions as the engine does: at most
- * COLLECT_STEPS_MAX records a pass, one pass each LOOK_GAP_MS. The time between writes is counted, not waited for, so a
- * minute of writes takes only as long as the machine needs for the work. CPU time is that of the whole process,
- * LevelDB's threads included.
+ * overwrites of random keys as a partition would apply them, and deletes at most COLLECT_STEPS_MAX old versions in
+ * a pass, one pass each LOOK_GAP_MS. A node also limits that work to a quarter of the time. The time between writes
+ * is counted, not waited for, so a minute of writes takes only as long as the machine needs for the work. CPU time is
+ * that of the whole process, LevelDB's threads included.
  *
  *     node compat/bench/history.ts [--seconds 60] [--rate 10000] [--keys 100000]
  *
@@ -27,7 +27,7 @@ import { openDataStore } from '../../src/storage/data/state.ts';
 import type { DataStore, RecordChange } from '../../src/storage/data/types.ts';
 
 const MIB = 1024 * 1024;
-/** As in src/partition/replica/engine.ts. */
+/** As in src/partition/replica/version-collector.ts and engine.ts. */
 const COLLECT_STEPS_MAX = 1_000;
 const LOOK_GAP_MS = 20;
 /** The default of `checkpoint-interval`. */

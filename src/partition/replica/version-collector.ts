@@ -116,7 +116,7 @@ export class VersionCollector {
     const floor = this.#history.collectFloor(times, isLow && space.lowForMs >= afterMs ? retentionMs : undefined);
     if (floor === null) return Number.POSITIVE_INFINITY;
     this.#isCollecting = true;
-    const endStep = isLow ? undefined : this.#pace.beginStep();
+    const endStep = space?.isTight === true ? undefined : this.#pace.beginStep();
     this.#options.data.collect(floor, COLLECT_STEPS_MAX).then(
       (isDone) => {
         this.#isCollecting = false;
