@@ -159,13 +159,16 @@ export const PIPELINE_STOPPED = error('TRYAGAIN an earlier request needs another
 export const transactionTooLarge = (bytesMax: number): ErrorReply =>
   error(`ERR a transaction over several partitions may write at most ${bytesMax} bytes; nothing was applied`);
 /** For a request that discovers keys one by one where it cannot be suspended. */
-const restartLimit = (limit: string): ErrorReply =>
+export const tooManyRestarts = (restartsMax: number): ErrorReply =>
   error(
-    `ERR a request over several partitions may restart ${limit} to fetch keys; nothing was applied. ` +
+    `ERR a request over several partitions may restart ${restartsMax} times to fetch keys; nothing was applied. ` +
       'Declare its keys, or give them the same hash tag',
   );
-export const tooManyRestarts = (restartsMax: number): ErrorReply => restartLimit(`${restartsMax} times`);
-export const restartsTooSlow = (limitMs: number): ErrorReply => restartLimit(`for ${limitMs} ms`);
+export const fetchingTooSlow = (limitMs: number): ErrorReply =>
+  error(
+    `ERR a request over several partitions may fetch data for ${limitMs} ms; nothing was applied. ` +
+      'Give its keys the same hash tag',
+  );
 export const discoveredKeysTooLarge = (bytesMax: number): ErrorReply =>
   error(
     `ERR a script over several partitions may read ${bytesMax} bytes of keys that it does not declare; ` +

@@ -307,7 +307,7 @@ describe('a script whose keys each depend on the one before', () => {
       return shown((await new Evaluator(request, view, world, hooks).run()).reply);
     };
     assert.equal(await evaluate(16), ':1');
-    assert.match(await evaluate(17), /^-ERR a request over several partitions may restart for \d+ ms/);
+    assert.match(await evaluate(17), /^-ERR a request over several partitions may fetch data for \d+ ms/);
   });
 
   /** Evaluates an EXEC whose commands each lack their key, which takes `roundMs` to fetch. */
@@ -326,7 +326,7 @@ describe('a script whose keys each depend on the one before', () => {
 
   it('ends a suspended EXEC after two minutes', async () => {
     assert.equal(await evaluateExec(100, 1_000, 'x'), `*100${' :1'.repeat(100)}`);
-    assert.match(await evaluateExec(130, 1_000, 'x'), /^-ERR a request over several partitions may restart for/);
+    assert.match(await evaluateExec(130, 1_000, 'x'), /^-ERR a request over several partitions may fetch data for/);
   });
 
   it('does not count the keys of a suspended EXEC as undeclared', async () => {

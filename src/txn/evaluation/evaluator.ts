@@ -18,7 +18,7 @@ import { type Steps, takeSteps, Unfinished } from '../../commands/framework/step
 import { type Fetching, NotResident } from '../../commands/framework/view.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
-import { discoveredKeysTooLarge, restartsTooSlow, tooManyRestarts } from '../../resp/errors.ts';
+import { discoveredKeysTooLarge, fetchingTooSlow, tooManyRestarts } from '../../resp/errors.ts';
 import type { ErrorReply, Reply } from '../../resp/reply.ts';
 import type { TransactionHost } from '../host.ts';
 import { KeySet } from '../keys.ts';
@@ -158,7 +158,7 @@ export class Evaluator implements Fetching {
     return this.#hooks.isWanted();
   };
 
-  /** Starts a run. Returns the error if there were too many, or if many have taken too long. */
+  /** Starts a run. Returns the error if there were too many, or if they have taken too long. */
   #begin(): ErrorReply | null {
     this.#hooks.begin();
     const nowMs = this.#node.clock.monotonicMs();
@@ -172,12 +172,12 @@ export class Evaluator implements Fetching {
     return this.#runCount++ > RESTARTS_MAX ? tooManyRestarts(RESTARTS_MAX) : this.#countRound();
   }
 
-  /** Returns the error if many rounds have taken too long. */
+  /** Counts a run or a resumption. Returns the error if all of them together have taken too long. */
   #countRound(): ErrorReply | null {
     // The first rounds are exempt, because each may wait for the copy of a long collection.
     if (this.#roundCount++ <= RESTARTS_BEFORE_SUSPENSION) return null;
     const limitMs = DISCOVERY_TIMEOUTS_MAX * this.#node.commandTimeoutMs;
-    return this.#node.clock.monotonicMs() - this.#firstRunMs > limitMs ? restartsTooSlow(limitMs) : null;
+    return this.#node.clock.monotonicMs() - this.#firstRunMs > limitMs ? fetchingTooSlow(limitMs) : null;
   }
 
   #suspend(steps: Steps, lack: Missing): Missing {
