@@ -4,10 +4,12 @@ import { encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { openStream } from '../../src/commands/streams/stream.ts';
+import { ReadResults } from '../../src/partition/evaluate/read-results.ts';
+import { LISTED_NAMES_MAX } from '../../src/partition/records/indexed-names.ts';
 import { KEYS_AT } from '../../src/partition/records/past/as-of-codec.ts';
 import { cursorAfterKey } from '../../src/partition/records/scanner.ts';
 import { RangeIterator } from '../../src/storage/data/snapshot.ts';
-import { TimedRead } from '../../src/storage/data/timed-read.ts';
+import { TimedRead, untilOver } from '../../src/storage/data/timed-read.ts';
 import { BLOCK_MEMBERS_MAX } from '../../src/values/collections/order-counts.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { watched } from '../simulation/planted/patch.ts';
@@ -225,6 +227,38 @@ describe('a read that takes longer than the command timeout', () => {
       assert.equal(hasTimedOut, false);
     });
   }
+
+  const longReads = {
+    'lists all keys': () => ['KEYS', '*'],
+    'reads the past': cases['reads a collection in the past'][0],
+  };
+  for (const [name, request] of Object.entries(longReads)) {
+    it(`ends with the leadership while it ${name}`, async () => {
+      const { leader, at } = await coldLeader();
+      // With fewer keys, KEYS would use the index.
+      await askEach(leader, LISTED_NAMES_MAX + 1, (i) => `SET k${i} v`);
+      const counts = { pages: 0 };
+      const fulfilled = (): void => {
+        if (++counts.pages === 1) leader.leaderState.end();
+      };
+      const undo = watched(RangeIterator.prototype, 'next', { fulfilled });
+      leader.submit('read', request(at));
+      await leader.settle().finally(undo);
+      assert.equal(counts.pages, 1);
+    });
+  }
+
+  it('ends without harm to the leader once its request is gone', async () => {
+    const results = new ReadResults({ appliedIndex: 0 });
+    const job = {};
+    const source = { iterate: () => ({ next: () => assert.fail('a page was read') }) };
+    const read = (isOver) => {
+      results.finish(job);
+      return untilOver(source, isOver).iterate({}).next();
+    };
+    const { need } = await Promise.try(() => results.result('name', read)).catch((thrown) => thrown);
+    await assert.doesNotReject(need.read(job));
+  });
 
   for (const readMs of [0, 5_000]) {
     it(`is reported by the split of a sorted set's block only if it is late: ${readMs} ms for each page`, async () => {

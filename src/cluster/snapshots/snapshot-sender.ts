@@ -206,8 +206,9 @@ export class SnapshotSender {
   }
 
   #failed(replica: Replica, to: NodeId, error: unknown): false {
+    if (this.#isClosed) return false;
     // Damage can only come from the local data: as after any other read, the replica stops using it.
-    if (isDamage(error) && !this.#isClosed) replica.reader.fail(error);
+    if (isDamage(error)) replica.reader.fail(error);
     this.#options.log.warn('could not deliver a snapshot', { group: replica.group, to, error: messageOf(error) });
     return false;
   }

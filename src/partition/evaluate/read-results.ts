@@ -6,13 +6,14 @@
 import type { LogIndex } from '../../base/ids.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
+import { ReadAbandoned } from '../../storage/data/timed-read.ts';
 import { Suspend } from './evaluation-interrupts.ts';
 import type { Job } from './job.ts';
 
 /** By name. An ErrorReply stands for a refusal. */
 type Results = Map<string, unknown>;
 
-/** `isOver` returns true once no job needs the result any more. */
+/** `isOver` returns true once no job needs the result any more. The read may then reject with ReadAbandoned. */
 type Read<T> = (isOver: () => boolean) => Promise<T | ErrorReply>;
 
 interface ReadOptions {
@@ -51,7 +52,11 @@ export class ReadResults {
     const reads = this.#byJob.get(job) ?? { results: new Map<string, unknown>(), index: Number.POSITIVE_INFINITY };
     if (isCorrected) reads.index = Math.min(reads.index, this.#host.appliedIndex);
     this.#byJob.set(job, reads);
-    reads.results.set(name, await read(() => this.#byJob.get(job) !== reads));
+    try {
+      reads.results.set(name, await read(() => this.#byJob.get(job) !== reads));
+    } catch (error) {
+      if (!(error instanceof ReadAbandoned)) throw error;
+    }
   }
 
   /** No corrected result that is kept or being read is older than this applied index; Infinity if there is none. */

@@ -128,14 +128,14 @@ export class JobScans {
     const options = { keyCount, flushedAt: namespaces.flushedAt(request.namespace) };
     const range = this.#results.has(name) ? undefined : this.#host.scanner.scanAtOnce(request, options);
     if (range !== undefined) return { ...range, appliedIndex: this.#host.appliedIndex };
-    return this.#results.result<Page>(name, () => this.#read(request, keyCount), { isCorrected: true });
+    return this.#results.result<Page>(name, (isOver) => this.#read(request, keyCount, isOver), { isCorrected: true });
   }
 
-  async #read(request: ScanRequest, keyCount: number): Promise<Page> {
+  async #read(request: ScanRequest, keyCount: number, isOver: () => boolean): Promise<Page> {
     const { scanner, appliedIndex, appliedState } = this.#host;
     // The page may serve several evaluations, so it must not depend on a flush that can be undone.
     const flushedAt = appliedState.flushedAt[request.namespace] ?? 0;
-    const read = new TimedRead(this.#host);
+    const read = new TimedRead(this.#host, isOver);
     return { ...(await scanner.scan(request, { flushedAt, keyCount, read })), appliedIndex };
   }
 

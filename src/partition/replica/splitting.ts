@@ -12,7 +12,7 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
-import type { RecordSource } from '../../storage/data/types.ts';
+import { untilOver } from '../../storage/data/timed-read.ts';
 import type { KeyCounts } from '../records/entry-format.ts';
 import { COUNT_CONCURRENCY, countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
@@ -50,8 +50,8 @@ const LEADER_CHANGED = { reason: 'its leader is changing' };
 const RELOCATING = { reason: 'values that were renamed from one half to the other are being copied' };
 
 /**
- * Resolves with 'split' when the split is in the log. Rejects if the data cannot be read, or has other keys than it
- * should.
+ * Resolves with 'split' when the split is in the log. Rejects if this node still leads, and the data cannot be read or
+ * has other keys than it should.
  */
 export async function splitPartition(
   replica: Replica,
@@ -69,7 +69,7 @@ export async function splitPartition(
   const { first, last } = replica.slots;
   const hasEnded = (): boolean => replica.leadership.leaderState !== leader;
   const found = await examine(replica, leaving.after, at, hasEnded).catch((error: unknown) => {
-    // At a shutdown the store closes under the reads, which is no damage.
+    // The count was abandoned, or the store has closed under it at a shutdown.
     if (hasEnded()) return null;
     throw error;
   });
@@ -115,7 +115,7 @@ async function examine(replica: Replica, index: number, at: Slot, hasEnded: () =
   if (data === null) return null;
   try {
     const state = decodePartitionState(data.state);
-    const source = untilEnded(data.snapshot, hasEnded);
+    const source = untilOver(data.snapshot, hasEnded);
     const staying = await countKeys(source, state, { first, last: at - 1 });
     const leaving = await countKeys(source, state, { first: at, last });
     for (const [namespace, count] of state.keyCounts.entries()) {
@@ -131,18 +131,4 @@ async function examine(replica: Replica, index: number, at: Slot, hasEnded: () =
   } finally {
     data.snapshot.release();
   }
-}
-
-/** The reads fail once the leadership has ended, because counting a large partition takes most of the node's CPU time. */
-function untilEnded(source: RecordSource, hasEnded: () => boolean): RecordSource {
-  return {
-    historyFloor: source.historyFloor,
-    iterate: (range, options) => {
-      const iterator = source.iterate(range, options);
-      return {
-        next: (...limits) => (hasEnded() ? Promise.reject(new Error(LEADER_CHANGED.reason)) : iterator.next(...limits)),
-        close: () => iterator.close(),
-      };
-    },
-  };
 }

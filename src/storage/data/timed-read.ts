@@ -20,6 +20,23 @@ export function startTimer({ clock, commandTimeoutMs }: TimerHost, timeoutShare 
   return () => clock.monotonicMs() >= lateMs;
 }
 
+/** Nobody needs the result of the read any more. */
+export class ReadAbandoned extends Error {}
+
+/** Its iterators reject with ReadAbandoned once `isOver` is true, because a long read takes much CPU time. */
+export function untilOver(source: RecordSource, isOver: () => boolean): RecordSource {
+  return {
+    historyFloor: source.historyFloor,
+    iterate: (range, options) => {
+      const iterator = source.iterate(range, options);
+      return {
+        next: (...limits) => (isOver() ? Promise.reject(new ReadAbandoned()) : iterator.next(...limits)),
+        close: () => iterator.close(),
+      };
+    },
+  };
+}
+
 interface TimedReadHost extends TimerHost {
   /** False once leadership is lost. The read may go on, but says nothing about the next leader. */
   readonly isActive: boolean;
@@ -31,34 +48,32 @@ export class TimedRead {
   /** A read that can end its page early should do so once it is late. */
   readonly isLate: () => boolean;
   readonly #host: TimedReadHost;
+  readonly #isOver: () => boolean;
 
-  constructor(host: TimedReadHost) {
+  constructor(host: TimedReadHost, isOver = (): boolean => false) {
     this.#host = host;
+    this.#isOver = isOver;
     this.isLate = startTimer(host);
   }
 
   /** The source through which the read reports its progress. */
   source(source: RecordSource): RecordSource {
-    return {
-      historyFloor: source.historyFloor,
-      iterate: (range, options) => {
-        const iterator = source.iterate(range, options);
-        return { next: (...limits) => this.#step(iterator.next(...limits)), close: () => iterator.close() };
-      },
-    };
+    return untilOver(source, () => {
+      this.noteStep();
+      return this.#isOver();
+    });
   }
 
   snapshot(snapshot: DataSnapshot): DataSnapshot {
-    return { ...this.source(snapshot), get: (key) => this.#step(snapshot.get(key)), release: () => snapshot.release() };
+    const get: DataSnapshot['get'] = (key) => {
+      this.noteStep();
+      return snapshot.get(key);
+    };
+    return { ...this.source(snapshot), get, release: () => snapshot.release() };
   }
 
   /** A reader asks for more only when its earlier steps have ended, so a stuck disk reports nothing. */
   noteStep(): void {
     if (this.isLate() && this.#host.isActive) this.#host.noteProgress();
-  }
-
-  #step<T>(reading: Promise<T>): Promise<T> {
-    this.noteStep();
-    return reading;
   }
 }

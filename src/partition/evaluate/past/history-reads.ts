@@ -232,11 +232,11 @@ export class HistoryReads implements PastView {
    */
   #answer<T>(name: string, at: Timestamp, read: (source: PastSource) => Promise<T>, concurrency = 1): T {
     const settledIndex = this.#view.reads.settledIndex(at);
-    return this.#results.result<T>(name, async () => {
+    return this.#results.result<T>(name, async (isOver) => {
       // `settledIndex` may include changes of the evaluation itself. They were undone, and no entry may come for them.
       await this.reached(Math.min(settledIndex, this.#view.reads.evaluatedIndex));
       const { data, appliedState: state, slots } = this.#host;
-      const snapshot = new TimedRead(this.#host).snapshot(data.snapshot(concurrency));
+      const snapshot = new TimedRead(this.#host, isOver).snapshot(data.snapshot(concurrency));
       try {
         return await answerOf(read({ snapshot, state, slots: { ...slots }, slotOf: (key) => this.#host.slotOf(key) }));
       } finally {
