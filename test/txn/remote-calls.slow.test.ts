@@ -20,7 +20,7 @@ import {
 import { Recovery } from '../../src/txn/commit/recovery.ts';
 import { createTestHost } from '../scripting/script-client.ts';
 import { ALL_SLOTS_AT_FIRST, addSpecs, callOf, Partitions } from './partitions.ts';
-import { method } from '../simulation/planted/patch.ts';
+import { method, watched } from '../simulation/planted/patch.ts';
 import { RemoteCalls } from '../../src/txn/evaluation/remote-calls.ts';
 import { Fetcher } from '../../src/txn/fetch/fetcher.ts';
 import { Reconnaissance } from '../../src/txn/fetch/reconnaissance.ts';
@@ -51,15 +51,7 @@ function withoutPredictions(): void {
 /** The number of times that the method is called during the work. */
 async function countCalls(prototype, name: string, work: () => Promise<unknown>): Promise<number> {
   let count = 0;
-  const restore = method(
-    prototype,
-    name,
-    (original) =>
-      function (...args) {
-        count++;
-        return original.apply(this, args);
-      },
-  );
+  const restore = watched(prototype, name, { before: () => count++ });
   await work().finally(restore);
   return count;
 }
