@@ -3,7 +3,7 @@ import { strict as assert } from 'node:assert';
 import { Members } from '../../src/cluster/members/members.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
-import { COUNT_CONCURRENCY } from '../../src/partition/records/key-count.ts';
+import { SCAN_CONCURRENCY } from '../../src/partition/records/split-scan.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
@@ -98,7 +98,7 @@ describe('a split', () => {
     const counted = { reads: 0, isReleased: false };
     const restore = method(data, 'snapshot', (take) => (concurrency) => {
       const snapshot = take.call(data, concurrency);
-      if (concurrency !== COUNT_CONCURRENCY) return snapshot;
+      if (concurrency !== SCAN_CONCURRENCY) return snapshot;
       const iterate = (range) => {
         const iterator = snapshot.iterate(range);
         const next = (...limits) => {
@@ -119,7 +119,7 @@ describe('a split', () => {
     gate.resolve();
     await scene.cluster.time.until(() => counted.isReleased);
     restore();
-    assert.equal(counted.reads, COUNT_CONCURRENCY);
+    assert.equal(counted.reads, SCAN_CONCURRENCY);
     await scene.until('1: 0-8191', '2: 8192-16383');
     assert.ok(!scene.cluster.events.some((line) => line.endsWith('a partition could not be split')));
     await scene.close();

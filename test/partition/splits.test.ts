@@ -1,13 +1,14 @@
 /** What a split leaves to a partition, and what the new one gets. */
 import { strict as assert } from 'node:assert';
+import * as fc from 'fast-check';
 import { decode, encode } from '../../src/base/schema.ts';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
 import { PREPARED_BYTES_MIN } from '../../src/partition/limits.ts';
 import { SPLIT, type Split } from '../../src/partition/records/entry-format.ts';
-import { countKeys } from '../../src/partition/records/key-count.ts';
 import { emptyPartitionState } from '../../src/partition/records/partition-state.ts';
 import { REVISIONS } from '../../src/partition/records/past/past-changes-codec.ts';
+import { scanForSplit } from '../../src/partition/records/split-scan.ts';
 import { afterSplit, splitOff } from '../../src/partition/records/splits.ts';
 import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
@@ -78,7 +79,7 @@ describe('the keys that leave', () => {
     const leaving = leader.leaderState.countLeaving(MIDDLE);
     assert.ok(leaving !== null);
     const snapshot = leader.data.snapshot();
-    const before = await countKeys(snapshot, leader.appliedState, { first: MIDDLE, last: 16_383 });
+    const { leaving: before } = await scanForSplit(snapshot, leader.appliedState, SAMPLE);
     snapshot.release();
     leader.submit('later', ['DEL', ...KEYS.slice(10, 20)]);
     leader.submit('new', ['MSET', 'n1', 'v', 'n2', 'v', 'n3', 'v', 'n4', 'v']);
@@ -98,6 +99,41 @@ describe('the keys that leave', () => {
     const flushed = leaving.since(before);
     assert.equal(flushed.keys[1], KEYS.filter(isLeaving).length);
     assert.deepEqual([flushed.keys[0], flushed.expiring[0]], [KEYS.slice(0, 9).filter(isLeaving).length, 0]);
+  });
+
+  it('are counted once each, whatever versions are kept of them', async () => {
+    const names = KEYS.slice(0, 4);
+    const name = fc.constantFrom(...names);
+    const command = fc.oneof(
+      name.map((key) => ['SET', key, 'v']),
+      name.map((key) => ['SET', key, 'v', 'PX', '100000']),
+      name.map((key) => ['DEL', key]),
+      fc.tuple(name, name).map((keys) => ['RENAME', ...keys]),
+      fc.constant(['FLUSHDB']),
+    );
+    const step = fc.oneof(
+      { weight: 4, arbitrary: command.map((argv) => ({ argv })) },
+      fc.record({ retentionMs: fc.nat(1), heldFloor: fc.constant(0), versionsMax: fc.nat(1) }),
+      fc.record({ collected: fc.integer({ min: 1, max: 4 }) }),
+    );
+    const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 40 }), async (steps) => {
+      const leader = await TestLeader.create();
+      for (const step of steps) {
+        if ('argv' in step) leader.submit('step', step.argv);
+        else if ('collected' in step) await leader.data.collect(leader.appliedState.lastTimestamp, step.collected);
+        else leader.data.setHistory(step);
+        await leader.settle();
+        for (const key of names) leader.submit(key, ['PTTL', key]);
+        await leader.settle();
+        const ttls = names.filter(isLeaving).map((key) => leader.replies.get(key));
+        const snapshot = leader.data.snapshot();
+        const { leaving } = await scanForSplit(snapshot, leader.appliedState, SAMPLE).finally(() => snapshot.release());
+        assert.equal(leaving.keys[0], ttls.filter((ttl) => ttl !== -2).length);
+        assert.equal(leaving.expiring[0], ttls.filter((ttl) => ttl > 0).length);
+      }
+    });
+    assert.ok(names.some(isLeaving) && !names.every(isLeaving));
+    await fc.assert(property, { numRuns: 30 });
   });
 });
 

@@ -60,6 +60,8 @@ const SCRUB_RATE = 2 ** 30;
 const FAILURES = new Set(['evaluation failed', 'a session failed and was closed', 'the scrub could not read a range']);
 /** A leader's log event if replicas of its partition differ, which may only be caused by a fault. */
 const DIFFERENCE = 'replicas hold different data; they are compared once more';
+/** The same holds for the error of a split that finds other keys than the leader has counted. */
+const MISCOUNT = 'the scrub must mend it first';
 
 /** An event of the run. */
 interface Told {
@@ -684,7 +686,8 @@ export class World {
       const told = `${machine.name}: ${event}: ${JSON.stringify(fields)}${cause}`;
       // Where a real process would have ended, the double throws an exception; code that catches it may log it as a
       // failure.
-      if (event === DIFFERENCE && this.strays.count === 0) this.violation('replicas', told);
+      if ((event === DIFFERENCE || told.includes(MISCOUNT)) && this.strays.count === 0)
+        this.violation('replicas', told);
       if (FAILURES.has(event) && !told.includes('ProcessEnded')) this.violation('process', told);
     });
   }

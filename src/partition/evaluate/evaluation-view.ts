@@ -49,7 +49,7 @@ import { ALL_BYTES, type ByteRange, PagedString } from '../../values/string.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace, type Value } from '../../values/value.ts';
 import { PACKED_PER_EVALUATION } from '../limits.ts';
 import type { PartitionState } from '../records/partition-state.ts';
-import { isAcross } from '../records/separated-keys.ts';
+import { isAcross } from '../records/split-scan.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import { CommitClock } from './commit-clock.ts';
 import type { EvaluationContext } from './evaluation-context.ts';

@@ -1,6 +1,6 @@
 /**
  * Counts the keys that are created and deleted, from one log entry on, in the slots that are about to leave the
- * partition. With this and the earlier count (records/key-count.ts), a split knows how many keys each side has, and
+ * partition. With this and the earlier count (records/split-scan.ts), a split knows how many keys each side has, and
  * need not scan all keys while requests wait (replica/splitting.ts).
  */
 import type { LogIndex } from '../../base/ids.ts';

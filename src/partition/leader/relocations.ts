@@ -10,7 +10,7 @@
  *
  * Invariants:
  * - While a split is under way, RENAME leaves no records on the other side of it (EvaluationView.splitAt). So the keys
- *   that the split has found (records/separated-keys.ts) are all that must be moved.
+ *   that the split has found (records/split-scan.ts) are all that must be moved.
  * - If leadership ends or the key gets another value, the copy belongs to no key, and the sweeper deletes it.
  */
 import type { Slot, Timestamp } from '../../base/ids.ts';

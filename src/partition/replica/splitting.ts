@@ -13,19 +13,11 @@
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { untilOver } from '../../storage/data/timed-read.ts';
-import type { KeyCounts } from '../records/entry-format.ts';
-import { COUNT_CONCURRENCY, countKeys } from '../records/key-count.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
-import { findSeparatedKeys, type SeparatedKeys } from '../records/separated-keys.ts';
+import { SCAN_CONCURRENCY, scanForSplit, type SplitScan } from '../records/split-scan.ts';
 import { whileDraining } from './draining.ts';
 import type { Replica } from './replica.ts';
 import { type DataAtIndex, whenAppliedExactly } from './scrub-point.ts';
-
-interface Examined {
-  /** The keys that leave. */
-  readonly counts: KeyCounts;
-  readonly separated: SeparatedKeys;
-}
 
 /** Why the split is not possible now. An *obstacle* may last for any time. */
 export type SplitOutcome = 'split' | { readonly reason: string; readonly isObstacle?: true };
@@ -36,7 +28,6 @@ export interface SplittingHost {
   readonly adopt: () => Promise<boolean>;
 }
 
-const NONE: SeparatedKeys = { live: [], pastUntil: 0 };
 const HISTORY_KEPT: SplitOutcome = {
   reason: 'a hold or version-retention keeps an old version of a value that was renamed from one half to the other',
   isObstacle: true,
@@ -68,18 +59,20 @@ export async function splitPartition(
   if (leaving === null) return { reason: 'a long command is running' };
   const { first, last } = replica.slots;
   const hasEnded = (): boolean => replica.leadership.leaderState !== leader;
-  const found = await examine(replica, leaving.after, at, hasEnded).catch((error: unknown) => {
+  const found = await scanAsOf(replica, leaving.after, at, hasEnded).catch((error: unknown) => {
     // The count was abandoned, or the store has closed under it at a shutdown.
     if (hasEnded()) return null;
     throw error;
   });
   if (replica.leadership.activeLeaderState() !== leader) return LEADER_CHANGED;
   if (found === null) return { reason: 'a scrub or a long command has interrupted the count of its keys' };
-  const { counts: before, separated } = found;
-  leader.splitFloor = separated.pastUntil;
+  const { leaving: before, separated } = found;
+  leader.splitFloor = found.separatedUntil;
   const { hasLackedSpace } = leader.relocations;
-  if (separated.live.length > 0) leader.relocations.start(separated.live);
-  if (separated.live.length > 0) return hasLackedSpace ? NO_SPACE : RELOCATING;
+  if (separated.length > 0) {
+    leader.relocations.start(separated);
+    return hasLackedSpace ? NO_SPACE : RELOCATING;
+  }
   if (isHistoryKept()) return HISTORY_KEPT;
   if (!(await adopt())) return { reason: 'the member list could not be changed' };
   const isSplit = await whileDraining([replica], timers, () => {
@@ -103,31 +96,16 @@ export function areVotersReady({ core, members }: Replica): boolean {
   );
 }
 
-/**
- * Counts the keys from slot `at` on, as of an entry. The other keys are counted too: with a record too many or too few
- * at this leader, all replicas would get wrong counts, and would stop at the entry that takes one below zero.
- */
-async function examine(replica: Replica, index: number, at: Slot, hasEnded: () => boolean): Promise<Examined | null> {
+/** Null if the state as of that entry is not available. */
+async function scanAsOf(replica: Replica, index: number, at: Slot, hasEnded: () => boolean): Promise<SplitScan | null> {
   const { first, last } = replica.slots;
   const data = await new Promise<DataAtIndex | null>((resolve) => {
-    whenAppliedExactly(replica, index, resolve, COUNT_CONCURRENCY);
+    whenAppliedExactly(replica, index, resolve, SCAN_CONCURRENCY);
   });
   if (data === null) return null;
   try {
-    const state = decodePartitionState(data.state);
     const source = untilOver(data.snapshot, hasEnded);
-    const staying = await countKeys(source, state, { first, last: at - 1 });
-    const leaving = await countKeys(source, state, { first: at, last });
-    for (const [namespace, count] of state.keyCounts.entries()) {
-      const found = (staying.keys[namespace] ?? 0) + (leaving.keys[namespace] ?? 0);
-      if (found === count) continue;
-      throw new Error(
-        `this leader stores ${found} keys in namespace ${namespace}, not ${count}; the scrub must mend it first`,
-      );
-    }
-    const mayBeSeparated = staying.hasRenamed || leaving.hasRenamed || replica.data.hasHistory;
-    const separated = mayBeSeparated ? await findSeparatedKeys(source, state, { first, last, at }) : NONE;
-    return { counts: leaving, separated };
+    return await scanForSplit(source, decodePartitionState(data.state), { first, last, at });
   } finally {
     data.snapshot.release();
   }

@@ -45,7 +45,7 @@ export function flushesIn(
 
 /**
  * Throws HistoryGone if the elements or pages of a version have left in a split. The leader that split the partition no
- * longer kept the version (separated-keys.ts), but another replica may.
+ * longer kept the version (split-scan.ts), but another replica may.
  */
 export function mustHaveSubrecords({ slots, state }: PastSource, decoded: DecodedKey, at: Timestamp): void {
   if (!hasSlot(slots, slotOfId(subrecordsIdOf(decoded), slots.first))) throw new HistoryGone(at, state.lastTimestamp);
