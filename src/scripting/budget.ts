@@ -13,8 +13,8 @@
  * the run ends with this outcome in every case. Each coroutine has its own hook, so one that was waiting for an aborted
  * one runs at most until its next check.
  *
- * If an interval between two checks took long (for example, for joining megabytes of strings), the next ones become
- * shorter.
+ * A single instruction may copy megabytes of a string. So a large allocation is followed by a check at once, and the
+ * intervals between checks grow again only while they take little time.
  */
 import type { Clock } from '../base/platform.ts';
 import { thread } from '../base/stalls.ts';
@@ -35,6 +35,8 @@ const INTERVAL_MS_MAX = 5;
  * progress.
  */
 const INTERVAL_MIN = 2;
+/** An allocation is large from 64 KiB on. With smaller strings, even a full interval takes only milliseconds. */
+const LARGE_SIZE_BITS = 16;
 /** Units of work between two readings of the clock. */
 const WORK_PER_CHECK = 50_000;
 /** Units charged for one command. */
@@ -117,9 +119,10 @@ export class Budget {
     this.#arm(lua.main, this.#interval);
   }
 
-  /** Sets the threads in which scripts run from now on. */
+  /** Sets the threads in which scripts run. Call it once, when the engine is complete. */
   attach(threads: Pick<ScriptThreads, 'main' | 'current'>): void {
     this.#threads = threads;
+    this.#lua.watchAllocations(this.#lua.main, LARGE_SIZE_BITS, () => this.#checkSoon());
   }
 
   begin(isKilled: (() => boolean) | null, isPauseDue: (() => boolean) | null, ownLimit: TimeLimit | null = null): void {
@@ -345,6 +348,13 @@ export class Budget {
     this.#outcome ??= outcome;
     this.#arm(this.#threads.current, 1);
     return this.continueAbort(L);
+  }
+
+  /** Called within the allocator. An abort and `onReturn` have set hooks of their own, which must stay. */
+  #checkSoon(): void {
+    if (this.#outcome !== null || this.#onReturn !== null) return;
+    this.#interval = INTERVAL_MIN;
+    this.#useInterval(this.#threads.current);
   }
 
   /** Called within the allocator, where no error may be raised. Lua raises its own when this returns. */

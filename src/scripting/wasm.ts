@@ -15,7 +15,7 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { assert } from '../base/assert.ts';
-import { encode, varint } from '../base/schema.ts';
+import { allocatorModule, FUNCTION_TYPES, trampolineModule } from './wasm-modules.ts';
 
 /** Address of a lua_State. */
 export type LuaState = number;
@@ -107,6 +107,8 @@ export interface LuaExports {
   lua_yield(L: LuaState, results: number): number;
   lua_xmove(from: LuaState, to: LuaState, count: number): void;
   lua_gc(L: LuaState, what: number, data: number): number;
+  lua_getallocf(L: LuaState, userData: number): number;
+  lua_setallocf(L: LuaState, index: number, userData: number): void;
   lua_gethookcount(L: LuaState): number;
   lua_sethook(L: LuaState, index: number, mask: number, count: number): number;
   lua_getstack(L: LuaState, level: number, activation: number): number;
@@ -168,32 +170,36 @@ export class LuaInstance {
 
   /** Adds the functions to the table that were added since the last call. */
   commitFunctions(): void {
-    this.#addToTable(this.#pending, FUNCTION_TYPE);
+    this.#addToTable(trampolineModule(this.#pending.length, FUNCTION_TYPES.cFunction), this.#pending);
     this.#pending = [];
   }
 
   /** Must not be called between `addFunction` and `commitFunctions`. */
   addHook(hook: HookFunction): number {
     assert(this.#pending.length === 0, 'functions are waiting to be added to the table');
-    return this.#addToTable([hook], HOOK_TYPE);
+    return this.#addToTable(trampolineModule(1, FUNCTION_TYPES.hook), [hook]);
+  }
+
+  /**
+   * Calls `notify` before Lua allocates 2 ** `sizeBits` bytes or more at once. It must not raise an error. The same
+   * restriction applies as for `addHook`.
+   */
+  watchAllocations(L: LuaState, sizeBits: number, notify: () => void): void {
+    assert(this.#pending.length === 0, 'functions are waiting to be added to the table');
+    const allocate = this.#table().get(this.api.lua_getallocf(L, 0));
+    this.api.lua_setallocf(L, this.#addToTable(allocatorModule(sizeBits), [allocate, notify]), 0);
   }
 
   #table(): WasmTable {
     return this.api.__indirect_function_table;
   }
 
-  #addToTable(functions: readonly unknown[], type: number): number {
-    const imported: Record<string, unknown> = {};
-    functions.forEach((entry, index) => {
-      imported[`${index}`] = entry;
-    });
-    const bytes = trampolineModule(functions.length, type);
-    const trampolines = new WebAssembly.Instance(new WebAssembly.Module(bytes), { m: imported });
-    const exported = trampolines.exports as Record<string, unknown>;
-    const first = this.#table().grow(functions.length);
-    functions.forEach((_, index) => {
-      this.#table().set(first + index, exported[`${index}`]);
-    });
+  /** Adds the exports of a module of wasm-modules.ts, and returns the index of the first. */
+  #addToTable(bytes: Uint8Array, imports: readonly unknown[]): number {
+    const instance = new WebAssembly.Instance(new WebAssembly.Module(bytes), { m: imports });
+    const exported = Object.values(instance.exports as object);
+    const first = this.#table().grow(exported.length);
+    for (const [index, entry] of exported.entries()) this.#table().set(first + index, entry);
     return first;
   }
 
@@ -262,36 +268,4 @@ export class LuaInstance {
     for (const { name } of WebAssembly.Module.imports(lua)) functions[name] ??= absent(name);
     return { env: functions, wasi_snapshot_preview1: functions };
   }
-}
-
-const FUNCTION_TYPE = 0;
-const HOOK_TYPE = 1;
-/** The magic number of a module, and version 1. */
-const HEADER = Buffer.from('\0asm\x01\0\0\0', 'latin1');
-
-/**
- * A module that imports `count` functions of one type as "m" "0", "1" … and exports them again, because a table accepts
- * only functions exported by WebAssembly. Types: 0 is (i32) -> i32, 1 is (i32, i32) -> ().
- */
-function trampolineModule(count: number, type: number): Uint8Array {
-  const I32 = 0x7f;
-  const FUNC = 0x60;
-  const imports: number[] = [...unsigned(count)];
-  const exports: number[] = [...unsigned(count)];
-  for (let index = 0; index < count; index++) {
-    const name = [...Buffer.from(`${index}`, 'latin1')];
-    imports.push(1, 0x6d, name.length, ...name, 0, type);
-    exports.push(name.length, ...name, 0, ...unsigned(index));
-  }
-  const types = [2, FUNC, 1, I32, 1, I32, FUNC, 2, I32, I32, 0];
-  return Uint8Array.from([...HEADER, ...section(1, types), ...section(2, imports), ...section(7, exports)]);
-}
-
-function section(id: number, content: readonly number[]): number[] {
-  return [id, ...unsigned(content.length), ...content];
-}
-
-/** Unsigned LEB128. */
-function unsigned(value: number): Uint8Array {
-  return encode(varint, value);
 }

@@ -107,7 +107,7 @@ describe('a script that pauses', () => {
     });
   }
 
-  for (const call of ['s:upper()', 'pcall(string.upper, s)']) {
+  for (const call of ['s:upper()', 'pcall(string.upper, s)', 's = s:sub(2)', 's = s .. i']) {
     it(`pauses between calls that take long, however few instructions lie between them: ${call}`, async () => {
       const client = new ScriptClient(await createTestHost());
       client.pauseOften();
@@ -153,6 +153,11 @@ describe('a script that pauses', () => {
     const kept = "local kept = {} for i = 1, 40 do kept[i] = ('x'):rep(1e6) .. i end";
     const loop = "for i = 1, 100 do redis.call('ping') local s = kept[1] .. i end";
     assert.equal(encode(client.eval(`${kept} ${loop} return 1`)), ':1\r\n');
+  });
+
+  it('has memory for one long string after another, however few instructions lie between them', async () => {
+    const client = new ScriptClient(await createTestHost());
+    assert.equal(client.eval("local s = ('x'):rep(1e7) for i = 1, 30 do s = s .. i end return #s"), 10_000_051);
   });
 
   it('may take longer for one pass over a long string', async () => {
