@@ -41,7 +41,6 @@ import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
 import { isOfOtherClass } from '../framework/ephemeral.ts';
 import { lacksFeature, tooEarly } from '../framework/features.ts';
-import { keyNamesIfValid } from '../framework/key-indices.ts';
 import type { ScriptCaller } from '../framework/script-caller.ts';
 import { AbsentKeys, runNotingAbsence } from '../locks/absent-keys.ts';
 import {
@@ -57,6 +56,7 @@ import { ReadKeys } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { writtenName } from './sender.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
+import { runOrSuspend } from '../framework/suspendable.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
 import { FIRST_KEY, type Script } from './script-request.ts';
 
@@ -352,13 +352,10 @@ class ScriptRunner implements ScriptRun, Steps, RunningScript {
     const { fetching } = view;
     if (fetching === undefined) return this.#callEntry(entry, argv, mode);
     fetching.countWork();
-    const { spec } = entry;
-    // If it were repeated, a command about all keys could choose other keys each time.
-    if (!maySuspend || spec === null || spec.allKeys !== null) return this.#callEntry(entry, argv, mode);
-    const reply = fetching.suspendable(
-      () => this.#callEntry(entry, argv, mode),
-      () => keyNamesIfValid(spec, argv, view.namespaceOf(this.#database)),
-    );
+    const { spec: command } = entry;
+    const run = (): Reply => this.#callEntry(entry, argv, mode);
+    if (!maySuspend || command === null) return run();
+    const reply = runOrSuspend(view, { command, argv, database: this.#database }, run);
     if (reply !== undefined) return reply;
     if (!this.isPaused && (this.#options.paused?.size ?? 0) >= PAUSED_SCRIPTS_MAX) view.abort(TOO_MANY_PAUSED);
     return SUSPENDED;

@@ -7,9 +7,9 @@ import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
-import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
+import { runOrSuspend } from '../../commands/framework/suspendable.ts';
 import type { Savepoint, View } from '../../commands/framework/view.ts';
 import { AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
@@ -52,11 +52,12 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
   for (const call of from === 0 ? calls : calls.slice(from)) {
     if (replies.length > 0) yield;
     const savepoint = view.savepoint();
+    const start = (): Reply | Unfinished => runCall(view, args, call, run);
     try {
-      let reply = runOrSuspend(view, args, call, run);
+      let reply = runOrSuspend(view, call, start);
       while (reply === undefined) {
         yield;
-        reply = runOrSuspend(view, args, call, run);
+        reply = runOrSuspend(view, call, start);
       }
       replies.push(reply instanceof Unfinished ? yield* reply.steps : reply);
     } catch (thrown) {
@@ -66,18 +67,6 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
     size.addItem(replies.at(-1) ?? null);
   }
   return replies;
-}
-
-/** As `runCall`. Undefined if the command must be repeated after a pause, in which the view fetches what it lacks. */
-function runOrSuspend(view: View, args: Args, call: JobCall, run: RunCommand): Reply | Unfinished | undefined {
-  const { command, argv, database } = call;
-  // A script suspends its own commands, and a repeated command about all keys could choose other keys each time.
-  if (view.fetching === undefined || command.script !== null || command.allKeys !== null)
-    return runCall(view, args, call, run);
-  return view.fetching.suspendable(
-    () => runCall(view, args, call, run),
-    () => keyNamesIfValid(command, argv, view.namespaceOf(database)),
-  );
 }
 
 /** Starts one of several commands of a request. */

@@ -24,13 +24,17 @@ export function startTimer({ clock, commandTimeoutMs }: TimerHost, timeoutShare 
 export class ReadAbandoned extends Error {}
 
 /** Its iterators reject with ReadAbandoned once `isOver` is true, because a long read takes much CPU time. */
-export function untilOver(source: RecordSource, isOver: () => boolean): RecordSource {
+export function untilOver(source: RecordSource, isOver: () => boolean, onStep?: () => void): RecordSource {
   return {
     historyFloor: source.historyFloor,
     iterate: (range, options) => {
       const iterator = source.iterate(range, options);
       return {
-        next: (...limits) => (isOver() ? Promise.reject(new ReadAbandoned()) : iterator.next(...limits)),
+        next: (...limits) => {
+          if (isOver()) return Promise.reject(new ReadAbandoned());
+          onStep?.();
+          return iterator.next(...limits);
+        },
         close: () => iterator.close(),
       };
     },
@@ -58,10 +62,7 @@ export class TimedRead {
 
   /** The source through which the read reports its progress. */
   source(source: RecordSource): RecordSource {
-    return untilOver(source, () => {
-      this.noteStep();
-      return this.#isOver();
-    });
+    return untilOver(source, this.#isOver, () => this.noteStep());
   }
 
   snapshot(snapshot: DataSnapshot): DataSnapshot {
