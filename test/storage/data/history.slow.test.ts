@@ -325,6 +325,23 @@ describe('data store: history', () => {
     assert.equal(data.hasHistory, false);
   });
 
+  it('draining does not bring back a key that is deleted between two steps of the sweep', async () => {
+    for (let stepsBefore = 0; stepsBefore < 4; stepsBefore++) {
+      const data = await new Node(1).open({ history: ON });
+      await apply(data, 1, [put('a', '1', 10)], 1);
+      data.setHistory(OFF);
+      await data.sync();
+      for (let step = 0; step < stepsBefore; step++) await data.collect(0, 1);
+      await apply(data, 1, [del('a', 20, 10)], 2);
+      await data.collect(0, 1);
+      data.setHistory(ON);
+      await apply(data, 1, [put('b', '1', 30)], 3);
+      const snapshot = data.snapshot();
+      assert.equal(await readAt(snapshot, key('a'), 30), undefined, `after ${stepsBefore} steps`);
+      snapshot.release();
+    }
+  });
+
   it('switched off, it leaves no version but a deletion here and there, however much is written meanwhile', () =>
     withSeeds(5_100, 20, async (seed) => {
       const model = new Model(seed, 1);

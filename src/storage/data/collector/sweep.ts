@@ -4,8 +4,10 @@
  * short (a trim). It reads keys without values, in chunks, each with a new iterator: a snapshot held during a slow scan
  * would keep LevelDB from freeing any space.
  *
- * Between two chunks the store changes, but only before the scan's position: only a newer version supersedes another
- * one, and it sorts before it. So conclusions about a record stay true when the scan continues.
+ * Between two chunks the store changes, but only a newer version supersedes another one, and it sorts before it. So
+ * conclusions about the versions of a record stay true when the scan continues. Only its newest version may be gone, and
+ * then the first version is a tombstone. While history drains, that would be deleted before the versions under it, so
+ * the scan reads the value.
  *
  * For a version committed at t, its neighbours decide whether it is needed:
  * - There is a newer version, committed at t': this one was superseded at t'.
@@ -13,7 +15,7 @@
  *   all versions under it are deleted.
  * - It is the first version, and the record has a newest version: it is the copy of the newest version, and is kept.
  *   The exception is a version from an earlier period of history (t <= since) whose record was later written without a
- *   copy. Only in this case is the value read.
+ *   copy. In this case the value is read.
  *
  * A version that was superseded at or before the floor is garbage. If the key has a mark that its history begins later
  * (versions.ts), versions superseded at or before that timestamp are garbage too. Every batch that deletes versions
@@ -193,13 +195,14 @@ export class Sweep {
         }
         continue;
       }
-      if (this.#newer === undefined && !this.#hasNewest) {
+      const isKnownTombstone = history.mode === 'draining' && this.#isTombstone(stored);
+      if (this.#newer === undefined && (isKnownTombstone || !this.#hasNewest)) {
         if (history.mode === 'draining' || timestamp <= history.floor) {
           tombstones.push({ key: copyBytes(this.#recordKey), timestamp });
         } else this.leaves(timestamp);
       } else {
         // Deletions go on adding tombstones while history drains, so these must not keep it from ending.
-        if (history.mode === 'draining') this.#hasVersions ||= !this.#isTombstone(stored);
+        if (history.mode === 'draining') this.#hasVersions ||= !isKnownTombstone;
         if (this.#isGarbage(history, batch, timestamp)) {
           batch.delete(stored);
           deletedCount++;
