@@ -14,7 +14,8 @@
  * one runs at most until its next check.
  *
  * A single instruction may copy megabytes of a string. So a large allocation is followed by a check at once, and the
- * intervals between checks grow again only while they take little time.
+ * intervals between checks grow again only while they take little time. Slow instructions that allocate nothing, and
+ * those of a script's own coroutine, are noticed only at the end of their interval.
  */
 import type { Clock } from '../base/platform.ts';
 import { thread } from '../base/stalls.ts';

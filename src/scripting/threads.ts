@@ -13,7 +13,9 @@
  * A C function may also leave the thread, to wait for something (`mayLeave`). Lua 5.1 cannot continue a C function: a
  * resumed thread returns from it at once. `reenter` describes how the function gets its result.
  *
- * Invariant: only `current` executes, and scripts have no reference to any of these threads.
+ * Invariants:
+ * - Only `current` executes, and scripts have no reference to any of these threads.
+ * - `current` is referenced whenever Lua allocates, because the allocator may set its hook (budget.ts).
  */
 import { type Lua, REGISTRY, STATUS, TYPE } from './lua.ts';
 import type { GuardMaker } from './sandbox.ts';
@@ -111,9 +113,10 @@ export class ScriptThreads {
     // A thread that has failed or was abandoned cannot be used again.
     this.#calls.length = 0;
     this.#wanted = null;
-    api.luaL_unref(L, REGISTRY, this.#reference);
+    const reference = this.#reference;
     this.main = this.#begin();
     this.current = this.main;
+    api.luaL_unref(L, REGISTRY, reference);
   }
 
   /** True if the C function that runs in this thread may leave it. */
@@ -133,8 +136,9 @@ export class ScriptThreads {
       api.lua_pushnil(this.current);
       return 1;
     }
-    api.lua_settop(L, -2);
+    api.lua_checkstack(L, 1);
     this.current = api.lua_newthread(L);
+    api.lua_replace(L, -2);
     api.lua_pushcclosure(this.current, native, 0);
     return 0;
   }
