@@ -12,7 +12,9 @@ import { scanForSplit } from '../../src/partition/records/split-scan.ts';
 import { afterSplit, splitOff } from '../../src/partition/records/splits.ts';
 import { INTENT } from '../../src/partition/records/transaction-messages.ts';
 import { WRONG_PARTITION } from '../../src/resp/errors.ts';
-import { DATABASE_COUNT, NAMESPACE_COUNT } from '../../src/values/value.ts';
+import { encodeRecordKey, encodeVersionKey } from '../../src/storage/data/keys.ts';
+import { sealRecord } from '../../src/storage/data/records.ts';
+import { DATABASE_COUNT, NAMESPACE_COUNT, TRANSACTION_NAMESPACE } from '../../src/values/value.ts';
 import { TestLeader } from './leader.ts';
 import { A, put, World } from './transaction-world.ts';
 
@@ -134,6 +136,20 @@ describe('the keys that leave', () => {
     });
     assert.ok(names.some(isLeaving) && !names.every(isLeaving));
     await fc.assert(property, { numRuns: 30 });
+  });
+
+  it('do not include the versions that an older release has left of a deleted intent', async () => {
+    const intent = encodeRecordKey(MIDDLE, TRANSACTION_NAMESPACE, 'intent');
+    let leaveVersion;
+    const leader = await TestLeader.create(1, (device) => {
+      leaveVersion = () => device.add(encodeVersionKey(intent, 1), sealRecord(intent, 1, Buffer.of(0, 0)));
+      return device.open();
+    });
+    leaveVersion();
+    const snapshot = leader.data.snapshot();
+    const { leaving } = await scanForSplit(snapshot, leader.appliedState, SAMPLE);
+    snapshot.release();
+    assert.equal(leaving.keys[TRANSACTION_NAMESPACE], 0);
   });
 });
 

@@ -17,6 +17,7 @@ import { ProcessEnded } from '../doubles/memory-process.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { SIM_EVENTS, type SimBoot, SimMachine, WALL_START_MS } from '../doubles/sim-platform.ts';
 import { SimScheduler } from '../doubles/sim-scheduler.ts';
+import { MISCOUNT_ADVICE } from '../../src/partition/records/split-scan.ts';
 import { tellingLogger } from '../doubles/telling-logger.ts';
 import { unknownProcess } from '../doubles/unknown-process.ts';
 import type { Checker } from './checkers/names.ts';
@@ -60,8 +61,6 @@ const SCRUB_RATE = 2 ** 30;
 const FAILURES = new Set(['evaluation failed', 'a session failed and was closed', 'the scrub could not read a range']);
 /** A leader's log event if replicas of its partition differ, which may only be caused by a fault. */
 const DIFFERENCE = 'replicas hold different data; they are compared once more';
-/** The same holds for the error of a split that finds other keys than the leader has counted. */
-const MISCOUNT = 'the scrub must mend it first';
 
 /** An event of the run. */
 interface Told {
@@ -686,7 +685,7 @@ export class World {
       const told = `${machine.name}: ${event}: ${JSON.stringify(fields)}${cause}`;
       // Where a real process would have ended, the double throws an exception; code that catches it may log it as a
       // failure.
-      if ((event === DIFFERENCE || told.includes(MISCOUNT)) && this.strays.count === 0)
+      if ((event === DIFFERENCE || told.includes(MISCOUNT_ADVICE)) && this.strays.count === 0)
         this.violation('replicas', told);
       if (FAILURES.has(event) && !told.includes('ProcessEnded')) this.violation('process', told);
     });

@@ -25,6 +25,7 @@ import type { KeyName } from './transaction-parts.ts';
 export const SCAN_CONCURRENCY = 4;
 /** The most separated keys that are returned. The next scan finds the others. */
 const SEPARATED_MAX = 10_000;
+export const MISCOUNT_ADVICE = 'the scrub must mend it first';
 const ALL_VERSIONS: Timestamp = Number.MAX_SAFE_INTEGER - 1;
 
 export interface SplitScan {
@@ -94,22 +95,19 @@ class Scan implements SplitScan {
   checkCounts(): void {
     for (const [namespace, count] of this.#state.keyCounts.entries()) {
       const found = this.#keyCounts[namespace] ?? 0;
-      if (found === count) continue;
-      throw new Error(
-        `this leader stores ${found} keys in namespace ${namespace}, not ${count}; the scrub must mend it first`,
-      );
+      if (found !== count)
+        throw new Error(`this leader stores ${found} keys in namespace ${namespace}, not ${count}; ${MISCOUNT_ADVICE}`);
     }
   }
 
-  /** `replacedAt` is ALL_VERSIONS for the newest version of a key. */
   #add(version: Version, replacedAt: Timestamp): void {
-    const { key, timestamp } = version;
-    const isLive = replacedAt === ALL_VERSIONS && timestamp > (this.#state.flushedAt[namespaceOfRecord(key)] ?? 0);
+    const { key, timestamp, isNewest } = version;
+    const isLive = isNewest && timestamp > (this.#state.flushedAt[namespaceOfRecord(key)] ?? 0);
     if (isLive) this.#count(version);
     if (!isSeparated(version, this.#at)) return;
-    if (!isLive)
-      this.separatedUntil = Math.max(this.separatedUntil, Math.min(replacedAt, flushAfter(this.#state, version)));
-    else if (this.separated.length < SEPARATED_MAX) this.separated.push(decodeRecordKey(key));
+    if (isLive && this.separated.length < SEPARATED_MAX) this.separated.push(decodeRecordKey(key));
+    const endedAt = Math.min(replacedAt, flushAfter(this.#state, version));
+    if (endedAt < ALL_VERSIONS) this.separatedUntil = Math.max(this.separatedUntil, endedAt);
   }
 
   #count({ key, payload }: Version): void {

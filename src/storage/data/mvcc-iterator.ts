@@ -80,6 +80,8 @@ export interface Version {
   readonly isDeletion: boolean;
   readonly payload: Uint8Array;
   readonly isExpiryOnly?: boolean;
+  /** It is stored under the record key, so it is the present state of the record. */
+  readonly isNewest: boolean;
   /** Only within an interval: the version before this one, if the record has any. */
   replaced: Version | null;
 }
@@ -185,8 +187,9 @@ export class MvccIterator implements VersionPages {
     }
     if (isNewest) {
       const { sealed } = entry;
-      const opened = this.#query.keysOnly === true ? { timestamp: 0, payload: sealed } : openRecord(key, sealed);
-      this.#add({ key, timestamp: opened.timestamp, isDeletion: false, payload: opened.payload, replaced: null });
+      const { timestamp, payload } =
+        this.#query.keysOnly === true ? { timestamp: 0, payload: sealed } : openRecord(key, sealed);
+      this.#add({ key, timestamp, isNewest, isDeletion: false, payload, replaced: null });
     }
     if (this.#query.isReverse !== true) this.#leave(key);
   }
@@ -226,7 +229,15 @@ export class MvccIterator implements VersionPages {
     this.#upTo = timestamp - 1;
     const isDeletion = isTombstone(sealed);
     const payload = sealed.subarray(SEAL_BYTES);
-    const version = { key, timestamp, isDeletion, payload, isExpiryOnly: isExpiryOnly(sealed), replaced: null };
+    const version = {
+      key,
+      timestamp,
+      isNewest,
+      isDeletion,
+      payload,
+      isExpiryOnly: isExpiryOnly(sealed),
+      replaced: null,
+    };
     this.#release(version);
     if (timestamp > after) {
       this.#waiting = version;
