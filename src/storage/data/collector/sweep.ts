@@ -5,9 +5,9 @@
  * would keep LevelDB from freeing any space.
  *
  * Between two chunks the store changes, but only a newer version supersedes another one, and it sorts before it. So
- * conclusions about the versions of a record stay true when the scan continues. Only its newest version may be gone, and
- * then the first version is a tombstone. While history drains, that would be deleted before the versions under it, so
- * the scan reads the value.
+ * conclusions about the versions of a record stay true when the scan continues. But the record may have been deleted
+ * since its newest version was seen. While history drains, its tombstone would then be deleted before the versions
+ * under it. So in that mode the scan reads the value, and treats a first version that is a tombstone as lone.
  *
  * For a version committed at t, its neighbours decide whether it is needed:
  * - There is a newer version, committed at t': this one was superseded at t'.
