@@ -104,9 +104,10 @@ export class ScriptThreads {
   }
 
   /** Clears everything that belongs to the run. */
-  end(isUsable: boolean): void {
+  end(hasReturned: boolean): void {
     const { api, main: L } = this.#lua;
-    if (isUsable) {
+    // After an abort, the thread that has returned may be that of a protected call.
+    if (hasReturned && this.current === this.main) {
       api.lua_settop(this.main, 1);
       return;
     }

@@ -230,18 +230,19 @@ describe('script host', () => {
       "return setmetatable({}, {__index=function() return redis.call('x') end}).y",
       "load(function() redis.call('x') end) return 1",
       "pcall(pcall, pcall, redis.call, 'x') redis.call('y')",
+      "pcall(coroutine.resume, coroutine.create(function() redis.call('x') end)) return 1",
     ];
 
     it('come out of the run as they are, whatever the script does, and leave the engine as it was', () => {
       for (const exception of exceptions) {
-        for (const script of ways) {
+        for (const [script, isPauseDue] of ways.flatMap((way) => [null, () => false].map((due) => [way, due]))) {
           let count = 0;
           const answer = (): Reply => {
             count++;
             throw exception;
           };
           assert.throws(
-            () => run(script, { answer }),
+            () => run(script, { answer, isPauseDue }),
             (error) => error === exception,
             script,
           );
