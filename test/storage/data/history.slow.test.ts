@@ -18,6 +18,7 @@ import { readAt, readVersions } from '../../../src/storage/data/past-records.ts'
 import { isTombstone, sealRecord } from '../../../src/storage/data/records.ts';
 import type { CrashKind } from '../../doubles/memory-store.ts';
 import { drainPromises, StepScheduler } from '../../doubles/stepping.ts';
+import { method } from '../../simulation/planted/patch.ts';
 import { Model } from './model.ts';
 import { applied, apply, contents, del, key, Node, put, SLOT, text, withSeeds } from './support.ts';
 
@@ -582,6 +583,71 @@ describe('data store: history', () => {
     const snapshot = data.snapshot();
     assert.equal(await readAt(snapshot, key('a'), 45), undefined, 'the deleted record stays deleted');
     snapshot.release();
+  });
+
+  it('nor before the deletion of the versions under a tombstone is durable', async () => {
+    const node = new Node(1, { isTableEarly: false });
+    let data = await node.open({ history: ON });
+    await apply(data, 1, [put('a', '1', 10)], 1);
+    data.setHistory(OFF);
+    await data.sync();
+    // The switch has a sync of its own, which must not cover the deletion.
+    await drainPromises();
+    const changes = [[del('a', 20, 10)], [put('b', '1', 30)]];
+    await apply(data, 1, changes[0], 2);
+    // The change index would use up the steps.
+    await data.changeIndex.trim(100);
+    // The sweep finds the tombstone, which is then deleted with the version under it.
+    for (const steps of [1, 2]) await data.collect(0, steps);
+    node.device.rotate();
+    await data.collect(0, 100);
+    assert.equal(data.hasHistory, false);
+    // The machine crashes during the sync of the new mode.
+    const restore = method(node.device.disk, 'syncFile', () => () => new Promise(() => undefined));
+    await apply(data, 1, changes[1], 3);
+    node.crashMachine('machine-rotation', [0, 2]);
+    restore();
+    data = await node.open({ checkpoints: new Map([[1, { index: 1 }]]) });
+    for (const [i, change] of changes.entries()) await apply(data, 1, change, 2 + i);
+    data.setHistory(ON);
+    const snapshot = data.snapshot();
+    assert.equal(await readAt(snapshot, key('a'), 35), undefined, 'the deleted record stays deleted');
+    snapshot.release();
+  });
+
+  it('draining deletes a version that has lost its tombstone', async () => {
+    const node = new Node(1);
+    const data = await node.open({ history: ON });
+    node.device.add(encodeVersionKey(key('a'), 10), put('a', '1', 10).sealed);
+    await apply(data, 1, [put('b', '1', 20)], 1);
+    data.setHistory(OFF);
+    for (let calls = 0; calls < 3; calls++) await data.sync().then(() => data.collect(0, 100));
+    assert.equal(data.hasHistory, false);
+    data.setHistory(ON);
+    const snapshot = data.snapshot();
+    assert.equal(await readAt(snapshot, key('a'), 20), undefined);
+    snapshot.release();
+  });
+
+  it('no tombstone of a key is deleted before the deletion of its other versions is durable', async () => {
+    const node = new Node(1);
+    let data = await node.open({ history: ON });
+    // These keep the sweep from reaching the versions of z, which the restart makes the queue forget.
+    const padding = Array.from({ length: 2_000 }, (_, i) => put(`a${i}`, '1', 1));
+    const versions = Array.from({ length: 40 }, (_, i) => put('z', '1', i + 2, i === 0 ? 0 : i + 1));
+    await apply(data, 1, [...padding, ...versions], 1);
+    await data.close();
+    data = await node.open({ history: ON });
+    // The two tombstones of z fall into different batches.
+    const between = Array.from({ length: 60 }, (_, i) => del(`a${i}`, 101, 1));
+    await apply(data, 1, [del('z', 100, 41), ...between, put('z', '1', 102), del('z', 103, 102)], 2);
+    await data.collect(200, 300);
+    await data.sync();
+    await data.collect(200, 300);
+    const snapshot = data.snapshot();
+    const stored = await snapshot.get(encodeVersionKey(key('z'), 103));
+    snapshot.release();
+    assert.ok(stored !== undefined && isTombstone(stored));
   });
 
   it('nothing is collected while a group is replayed', async () => {

@@ -210,7 +210,7 @@ export class Garbage implements SupersededVersions {
         forget: (from, upTo) => this.#forget(from, upTo),
       });
     }
-    if (history.mode !== 'off') await this.#continueSweep(history, writer, budget);
+    if (history.mode !== 'off') await this.#continueSweep(history, writer, budget, sync);
     return budget.left > 0;
   }
 
@@ -237,10 +237,8 @@ export class Garbage implements SupersededVersions {
 
   async #collectTombstones(writer: BatchWriter, budget: StepBudget): Promise<void> {
     if (!this.#isClean()) return;
-    // Tombstones that are put back during this call wait for the next sync.
-    for (let left = this.#tombstones.length; left > 0 && budget.left > 0;) {
-      const chunk = this.#tombstones.splice(0, Math.min(left, CHUNK_READS_MAX, budget.left));
-      left -= chunk.length;
+    while (this.#tombstones.length > 0 && budget.left > 0) {
+      const chunk = this.#tombstones.splice(0, Math.min(CHUNK_READS_MAX, budget.left));
       this.#tombstoneBytes -= keyBytes(chunk);
       const found = await allWhenSettled(chunk.map((tombstone) => this.#readUnderTombstone(tombstone)));
       const batch = this.#store.batch();
@@ -262,6 +260,8 @@ export class Garbage implements SupersededVersions {
       }
       await writer.writeWithHistory(batch);
       if (versionCount > 0) this.#deletionCount++;
+      // A later chunk may have a tombstone of the same record, which must wait for the next sync too.
+      if (found.some((older) => older?.isAll === false)) return;
     }
   }
 
@@ -346,7 +346,12 @@ export class Garbage implements SupersededVersions {
     return true;
   }
 
-  async #continueSweep(history: History, writer: BatchWriter, budget: StepBudget): Promise<void> {
+  async #continueSweep(
+    history: History,
+    writer: BatchWriter,
+    budget: StepBudget,
+    sync: CollectOptions['sync'],
+  ): Promise<void> {
     if (budget.left <= 0) return;
     if (this.#sweep === null) {
       if (!this.#isPassDue(history)) return;
@@ -368,7 +373,7 @@ export class Garbage implements SupersededVersions {
       this.#take(found, sweep);
       if (found.deletedCount > 0) await this.#writeDeletions(writer, batch);
       if (found.isEnd) {
-        this.#endPass(history, found);
+        await this.#endPass(history, found, sync);
         return;
       }
     }
@@ -393,11 +398,13 @@ export class Garbage implements SupersededVersions {
     return history.floor >= this.#forgottenUpTo || steps <= FREE_SWEEP_STEPS + SWEEP_STEPS_PER_CHANGE * changes;
   }
 
-  #endPass(history: History, found: SweepFindings): void {
+  async #endPass(history: History, found: SweepFindings, sync: CollectOptions['sync']): Promise<void> {
     this.#sweep = null;
     if (history.mode === 'draining') {
       this.#isFirstDrainingPassDue = false;
-      if (found.isConclusive) history.endDraining();
+      // Versions may have been deleted with their tombstones before the pass reached them.
+      if (found.isConclusive && !this.#isClean()) await sync();
+      if (found.isConclusive && this.#isClean()) history.endDraining();
     } else if (found.nextGarbageAt <= this.#sweepUpTo) this.#forget(found.nextGarbageAt, this.#sweepUpTo);
   }
 

@@ -5,17 +5,18 @@
  * would keep LevelDB from freeing any space.
  *
  * Between two chunks the store changes, but only a newer version supersedes another one, and it sorts before it. So
- * conclusions about the versions of a record stay true when the scan continues. But the record may have been deleted
- * since its newest version was seen. While history drains, its tombstone would then be deleted before the versions
- * under it. So in that mode the scan reads the value, and treats a first version that is a tombstone as lone.
+ * conclusions about the versions of a record stay true when the scan continues.
  *
- * For a version committed at t, its neighbours decide whether it is needed:
+ * While history drains, all versions are garbage, but a tombstone must outlast those under it (garbage.ts). A record
+ * may be deleted between two chunks, so only the value tells whether its first version is a tombstone.
+ *
+ * Otherwise, for a version committed at t, its neighbours decide whether it is needed:
  * - There is a newer version, committed at t': this one was superseded at t'.
  * - It is the first version, and the record has no newest version: it is a tombstone, and becomes a lone tombstone once
  *   all versions under it are deleted.
  * - It is the first version, and the record has a newest version: it is the copy of the newest version, and is kept.
  *   The exception is a version from an earlier period of history (t <= since) whose record was later written without a
- *   copy. In this case the value is read.
+ *   copy. Only in this case is the value read.
  *
  * A version that was superseded at or before the floor is garbage. If the key has a mark that its history begins later
  * (versions.ts), versions superseded at or before that timestamp are garbage too. Every batch that deletes versions
@@ -171,6 +172,7 @@ export class Sweep {
 
   async #walk(history: History, batch: StoreBatch, budget: StepBudget): Promise<SweepFindings> {
     const { entries, rest } = await this.#read(Math.min(CHUNK_COUNT_MAX, budget.left));
+    const isDraining = history.mode === 'draining';
     let deletedCount = 0;
     this.#marked = [];
     const tombstones: { key: Uint8Array; timestamp: Timestamp }[] = [];
@@ -195,14 +197,15 @@ export class Sweep {
         }
         continue;
       }
-      const isKnownTombstone = history.mode === 'draining' && this.#isTombstone(stored);
-      if (this.#newer === undefined && (isKnownTombstone || !this.#hasNewest)) {
-        if (history.mode === 'draining' || timestamp <= history.floor) {
+      const isFirst = this.#newer === undefined;
+      const isDeletion = isDraining ? this.#isTombstone(stored) : isFirst && !this.#hasNewest;
+      if (isFirst && isDeletion) {
+        if (isDraining || timestamp <= history.floor) {
           tombstones.push({ key: copyBytes(this.#recordKey), timestamp });
         } else this.leaves(timestamp);
       } else {
         // Deletions go on adding tombstones while history drains, so these must not keep it from ending.
-        if (history.mode === 'draining') this.#hasVersions ||= !isKnownTombstone;
+        if (isDraining) this.#hasVersions ||= !isDeletion;
         if (this.#isGarbage(history, batch, timestamp)) {
           batch.delete(stored);
           deletedCount++;
