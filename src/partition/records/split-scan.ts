@@ -25,6 +25,7 @@ import type { KeyName } from './transaction-parts.ts';
 export const SCAN_CONCURRENCY = 4;
 /** The most separated keys that are returned. The next scan finds the others. */
 const SEPARATED_MAX = 10_000;
+/** The simulator recognizes the error by this text. */
 export const MISCOUNT_ADVICE = 'the scrub must mend it first';
 const ALL_VERSIONS: Timestamp = Number.MAX_SAFE_INTEGER - 1;
 
@@ -100,6 +101,7 @@ class Scan implements SplitScan {
     }
   }
 
+  /** `replacedAt` is ALL_VERSIONS if no later version has replaced it. */
   #add(version: Version, replacedAt: Timestamp): void {
     const { key, timestamp, isNewest } = version;
     const isLive = isNewest && timestamp > (this.#state.flushedAt[namespaceOfRecord(key)] ?? 0);
