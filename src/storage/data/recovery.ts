@@ -2,6 +2,8 @@
 import { KahunaError, messageOf } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Timestamp } from '../../base/ids.ts';
 import { syncWriteAhead } from './checkpoint.ts';
+import { readCoverage } from './indexes/coverage.ts';
+import { progressKey } from './indexes/format.ts';
 import { entriesIn, type KeyValueStore, readEntries, writeBatch } from './key-value-store.ts';
 import {
   BOOT_KEY,
@@ -31,6 +33,9 @@ import {
 } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 
+type Groups = ReadonlyMap<GroupId, StoredGroup>;
+type Marks = ReadonlyMap<GroupId, StoredReplacement>;
+
 export interface RecoveredStore {
   readonly isSameBoot: boolean;
   /** Groups with an interrupted install are included with index 0. */
@@ -47,7 +52,7 @@ export async function recoverStore(options: DataStoreOptions): Promise<Recovered
   const stored = await readGroups(store);
   const isSameBoot = !isNew && isBootUnchanged(options) && !hasSuspects(stored, options);
   const groups = withDoubts(stored, options, isSameBoot);
-  if (!isSameBoot) await noteBoot(options, groups);
+  if (!isSameBoot) await noteBoot(options, groups, marks);
   const historyValue = store.getSync(HISTORY_KEY);
   const history = historyValue === undefined ? NO_HISTORY : openMetadata(HISTORY_KEY, STORED_HISTORY, historyValue);
   let timestampMax: Timestamp = 0;
@@ -176,18 +181,14 @@ function isBootUnchanged(options: DataStoreOptions): boolean {
 }
 
 /** True if a group was suspect before, and neither the log nor an install has confirmed its data since. */
-function hasSuspects(groups: ReadonlyMap<GroupId, StoredGroup>, options: DataStoreOptions): boolean {
+function hasSuspects(groups: Groups, options: DataStoreOptions): boolean {
   for (const [group, stored] of groups)
     if (stored.suspectUpTo > durableIndex(options.checkpoints?.get(group), stored)) return true;
   return false;
 }
 
 /** On the same boot all stored effects are complete; otherwise only those that are known to be durable. */
-function withDoubts(
-  groups: ReadonlyMap<GroupId, StoredGroup>,
-  options: DataStoreOptions,
-  isSameBoot: boolean,
-): Map<GroupId, StoredGroup> {
+function withDoubts(groups: Groups, options: DataStoreOptions, isSameBoot: boolean): Map<GroupId, StoredGroup> {
   const result = new Map<GroupId, StoredGroup>();
   for (const [group, stored] of groups) {
     const doubtful = isSameBoot ? 0 : Math.max(stored.index, stored.suspectUpTo);
@@ -205,11 +206,23 @@ export function durableIndex(
   return Math.max(checkpoint?.index ?? 0, stored.installedIndex);
 }
 
+/** True if a crash of the machine has left a group or the indexes behind a checkpoint, which no sound disk does. */
+function hasLostSyncedData({ store, checkpoints }: DataStoreOptions, groups: Groups, marks: Marks): boolean {
+  const coverage = readCoverage(store);
+  return [...(checkpoints ?? [])].some(([group, checkpoint]) => {
+    const { index, installedIndex } = groups.get(group) ?? EMPTY_GROUP;
+    // An install syncs its index entries before it stores its applied state.
+    const indexedUpTo = Math.max(coverage.get(group) ?? 0, installedIndex);
+    // An interrupted install has emptied its group on purpose.
+    return !marks.has(group) && Math.min(index, indexedUpTo) < checkpoint.index;
+  });
+}
+
 /**
- * One batch for all: if the new boot id is stored, the suspect groups are too, and the notes of partly applied long
- * entries are not needed.
+ * One batch for all: if the new boot id is stored, the suspect groups are too, indexes that may lack entries have lost
+ * their progress, and the notes of partly applied long entries are not needed.
  */
-async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, StoredGroup>): Promise<void> {
+async function noteBoot(options: DataStoreOptions, groups: Groups, marks: Marks): Promise<void> {
   const batch = options.store.batch();
   // This comes first: wal-holes.ts recognises the batch by it.
   batch.put(BOOT_KEY, sealMetadata(BOOT_KEY, STORED_BOOT, options.machineBootId));
@@ -217,6 +230,10 @@ async function noteBoot(options: DataStoreOptions, groups: ReadonlyMap<GroupId, 
     const key = groupKey(group);
     batch.put(key, encodeGroup(key, stored));
     batch.delete(chunkKey(group));
+  }
+  if (hasLostSyncedData(options, groups, marks)) {
+    options.log.warn('LevelDB has lost synced data, so the indexes are built again');
+    for (const { id } of options.indexes?.definitions ?? []) batch.delete(progressKey(id));
   }
   await written(writeBatch(batch));
 }

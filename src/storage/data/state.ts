@@ -15,13 +15,13 @@ import { ChangeIndex } from './change-index.ts';
 import { syncWriteAhead } from './checkpoint.ts';
 import { Garbage } from './collector/garbage.ts';
 import { History } from './history.ts';
-import { readCoverage, saveCoverage } from './indexes/coverage.ts';
+import { saveCoverage } from './indexes/coverage.ts';
 import { INDEXES_FORMAT } from './indexes/format.ts';
 import { NodeIndexes } from './indexes/node-indexes.ts';
 import { Replacements } from './install.ts';
 import { JointBatch } from './joint-batch.ts';
 import type { KeyValueStore } from './key-value-store.ts';
-import { EMPTY_GROUP, IDENTITY_KEY, INDEX_COVERAGE_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
+import { IDENTITY_KEY, INDEX_COVERAGE_KEY, sealMetadata, STORED_IDENTITY } from './metadata.ts';
 import type { DataStoreOptions } from './options.ts';
 import { checkPointReads } from './point-reads.ts';
 import { Prefetcher } from './prefetcher.ts';
@@ -59,7 +59,7 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
     const recovered = await recoverStore(options);
     const data = new KeyValueDataStore(options, recovered);
     if ((storedFormat(options.store) ?? 0) >= INDEXES_FORMAT) {
-      await data.indexes.open({ isStale: hasLostSyncedData(recovered, options) });
+      await data.indexes.open();
       await data.indexes.completeIfEmpty();
     }
     return data;
@@ -72,18 +72,6 @@ export async function openDataStore(options: DataStoreOptions): Promise<DataStor
     }
     throw error;
   }
-}
-
-/** True if a crash of the machine has left a group or the indexes behind a checkpoint, which no sound disk does. */
-function hasLostSyncedData({ isSameBoot, groups }: RecoveredStore, { store, checkpoints }: DataStoreOptions): boolean {
-  if (isSameBoot) return false;
-  const coverage = readCoverage(store);
-  return [...(checkpoints ?? [])].some(([group, checkpoint]) => {
-    const { index, installedIndex } = groups.get(group) ?? EMPTY_GROUP;
-    // An install syncs its index entries before it stores its applied state.
-    const indexedUpTo = Math.max(coverage.get(group) ?? 0, installedIndex);
-    return Math.min(index, indexedUpTo) < checkpoint.index;
-  });
 }
 
 class KeyValueDataStore implements DataStore {

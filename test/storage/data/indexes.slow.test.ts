@@ -473,22 +473,43 @@ describe('secondary indexes', () => {
     bench.assertComplete();
   });
 
-  it('are built again if the store has lost nothing but what the last sync wrote', async () => {
+  for (const isKilled of [false, true]) {
+    const also = isKilled ? ', and the next start is cut short' : '';
+    it(`are built again if the store has lost nothing but what the last sync wrote${also}`, async () => {
+      const bench = await new Bench().open();
+      await bench.write(['early']);
+      await bench.takeCheckpoint();
+      const { device } = bench.node;
+      await bench.write(range(10));
+      const before = new Map(device.keys().map((key) => [key.toString('hex'), device.read(key)]));
+      await bench.takeCheckpoint();
+      bench.node.crashMachine('machine');
+      for (const key of device.keys()) {
+        const value = before.get(key.toString('hex'));
+        if (value === undefined) device.loseKey(key);
+        else device.overwrite(key, value);
+      }
+      if (isKilled) {
+        const store = Object.assign(device.open(), { clear: () => Promise.reject(new Error('killed')) });
+        await assert.rejects(bench.open({ store }), /killed/);
+        device.crash('process');
+      }
+      await bench.open();
+      await bench.time.until(() => bench.isComplete);
+      bench.assertComplete();
+    });
+  }
+
+  it('are complete at once after a power cut during the install of a snapshot', async () => {
     const bench = await new Bench().open();
-    await bench.write(['early']);
-    await bench.takeCheckpoint();
-    const { device } = bench.node;
+    const other = GROUP + 1;
     await bench.write(range(10));
-    const before = new Map(device.keys().map((key) => [key.toString('hex'), device.read(key)]));
+    await apply(bench.data, other, [], 1);
     await bench.takeCheckpoint();
+    await bench.data.beginInstall(other, [slotRange(SLOT + 1, SLOT + 1)], 0);
     bench.node.crashMachine('machine');
-    for (const key of device.keys()) {
-      const value = before.get(key.toString('hex'));
-      if (value === undefined) device.loseKey(key);
-      else device.overwrite(key, value);
-    }
-    await bench.open();
-    await bench.time.until(() => bench.isComplete);
+    await bench.open({ checkpoints: new Map([GROUP, other].map((group) => [group, { index: 1 }])) });
+    assert.equal(bench.isComplete, true);
     bench.assertComplete();
   });
 

@@ -90,34 +90,31 @@ export class NodeIndexes implements Indexes {
     };
   }
 
-  /**
-   * Call it once the store has a format with indexes. If it had one at the start, no record is written before.
-   * `isStale`: the store has lost synced data, which may include the entries of records that it still has.
-   */
-  open({ isStale = false } = {}): Promise<void> {
-    this.#opening ??= this.#open(isStale);
+  /** Call it once the store has a format with indexes. If it had one at the start, no record is written before. */
+  open(): Promise<void> {
+    this.#opening ??= this.#open();
     return this.#opening;
   }
 
-  async #open(isStale: boolean): Promise<void> {
+  async #open(): Promise<void> {
     if (this.#options === undefined) return;
     const kept: Kept[] = [];
     for (const definition of this.#options.definitions) {
-      const index = await this.#load(definition, this.#options.journalBytesMax, isStale);
+      const index = await this.#load(definition, this.#options.journalBytesMax);
       kept.push({ index, upkeep: new Upkeep(index, this.#background), isDamaged: false });
     }
     this.#kept = kept;
     if (this.#unbuilt().length > 0 || kept.some(({ index }) => index.nextId > 0)) this.#workSoon();
   }
 
-  async #load(definition: IndexDefinition, journalBytesMax: number, isStale: boolean): Promise<StoredIndex> {
+  async #load(definition: IndexDefinition, journalBytesMax: number): Promise<StoredIndex> {
     const { store, writer, cpuPace, sync } = this.#background;
     const storage = { store, writer, cpuPace, journalBytesMax, flushed: () => this.#workSoon() };
     const index = new StoredIndex(definition, storage);
     try {
       await index.load();
-      if (!isStale) return index;
-      this.#logDamage(definition, 'LevelDB has lost synced data');
+      // Without progress, all records are indexed again, and the stored entries may be stale (recovery.ts).
+      if (index.indexedUpTo.length > 0 || index.nextId === 0) return index;
     } catch (error) {
       if (!isDataDamage(error)) throw error;
       this.#logDamage(definition, error);
