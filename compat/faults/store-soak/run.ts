@@ -31,7 +31,7 @@ const SETTINGS = {
   'election-timeout': '3s',
 };
 /** Lines of a node's log that mean damage. A rebuilt replica would hide it from the clients. */
-const DAMAGE = /different data|differs from most|damaged|the scrub must mend/;
+const DAMAGE = /different data|differs from most|damaged|the scrub must repair/;
 
 const options = readOptions('npm run store-soak --', OPTIONS, process.argv.slice(2));
 const seed = options.seed < 0 ? freshSeed() : options.seed;

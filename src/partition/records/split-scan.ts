@@ -26,7 +26,7 @@ export const SCAN_CONCURRENCY = 4;
 /** The most separated keys that are returned. The next scan finds the others. */
 const SEPARATED_MAX = 10_000;
 /** The simulator recognizes the error by this text. */
-export const MISCOUNT_ADVICE = 'the scrub must mend it first';
+export const MISCOUNT_ADVICE = 'the scrub must repair it first';
 const ALL_VERSIONS: Timestamp = Number.MAX_SAFE_INTEGER - 1;
 
 export interface SplitScan {

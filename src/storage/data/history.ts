@@ -12,7 +12,7 @@
  *   version is stored twice. The records of transactions get no versions (`isVersioned`).
  * - `draining`: history was switched off, but versions still exist. As `off`, but a deletion still writes its
  *   tombstone: otherwise an older version would reappear if history is switched on again. The collector ends this mode
- *   when a pass, begun after everything was made durable, finds nothing but tombstones.
+ *   when a pass has found nothing but tombstones, and all deletions are durable.
  *
  * `since` is at least as great as every commit timestamp that was applied before history was switched on: records up to
  * it may have no copy. A change that replaces such a record first copies it from its record key, in the same batch, and

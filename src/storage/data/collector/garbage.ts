@@ -205,12 +205,17 @@ export class Garbage implements SupersededVersions {
       await this.#collectSuperseded(history.floor, writer, budget);
       await this.#trims.collect(history, budget, (batch) => this.#writeDeletions(writer, batch));
       await this.#ranges.collect(history, budget, {
-        found: (findings, sweep) => this.#take(findings, sweep),
+        found: (findings) => this.#take(findings),
         writeDeletions: (batch) => this.#writeDeletions(writer, batch),
         forget: (from, upTo) => this.#forget(from, upTo),
       });
     }
-    if (history.mode !== 'off') await this.#continueSweep(history, writer, budget, sync);
+    const last = history.mode === 'off' ? null : await this.#continueSweep(history, writer, budget);
+    if (history.mode === 'draining' && last?.isConclusive === true) {
+      // The pass cannot see versions whose deletion is not yet durable.
+      if (!this.#isClean()) await sync();
+      if (this.#isClean()) history.endDraining();
+    }
     return budget.left > 0;
   }
 
@@ -336,28 +341,23 @@ export class Garbage implements SupersededVersions {
     this.#supersededHead = 0;
   }
 
-  #addToTombstones(tombstone: Tombstone): boolean {
+  #addToTombstones(tombstone: Tombstone): void {
     if (this.#tombstones.length >= this.#limits.tombstoneCountMax || this.#tombstoneBytes > KEY_BYTES_MAX) {
       this.#leaveToSweep(tombstone.key, tombstone.timestamp);
-      return false;
+      return;
     }
     this.#tombstones.push(tombstone);
     this.#tombstoneBytes += tombstone.key.length;
-    return true;
   }
 
-  async #continueSweep(
-    history: History,
-    writer: BatchWriter,
-    budget: StepBudget,
-    sync: CollectOptions['sync'],
-  ): Promise<void> {
-    if (budget.left <= 0) return;
+  /** Resolves with the findings of the last chunk if the pass has ended. */
+  async #continueSweep(history: History, writer: BatchWriter, budget: StepBudget): Promise<SweepFindings | null> {
+    if (budget.left <= 0) return null;
     if (this.#sweep === null) {
-      if (!this.#isPassDue(history)) return;
+      if (!this.#isPassDue(history)) return null;
       // While draining, a batch from before the switch may still be adding a version.
       if (history.mode === 'draining') await writer.settled();
-      this.#sweep = new Sweep(this.#store, { beganClean: this.#isClean() });
+      this.#sweep = new Sweep(this.#store);
       this.#trims.sweepBegins();
       this.#lastSweep = { steps: 0, changes: 0 };
       this.#sweepUpTo = this.#forgottenUpTo;
@@ -370,19 +370,18 @@ export class Garbage implements SupersededVersions {
       const before = budget.left;
       const found = await sweep.next(history, batch, budget);
       this.#lastSweep.steps += before - budget.left;
-      this.#take(found, sweep);
+      this.#take(found);
       if (found.deletedCount > 0) await this.#writeDeletions(writer, batch);
       if (found.isEnd) {
-        await this.#endPass(history, found, sync);
-        return;
+        this.#endPass(history, found);
+        return found;
       }
     }
+    return null;
   }
 
-  #take(found: SweepFindings, sweep: Sweep): void {
-    for (const tombstone of found.tombstones) {
-      if (!this.#addToTombstones(tombstone)) sweep.leaves(tombstone.timestamp);
-    }
+  #take(found: SweepFindings): void {
+    for (const tombstone of found.tombstones) this.#addToTombstones(tombstone);
     this.#trims.areMarked(found.marked);
   }
 
@@ -398,14 +397,10 @@ export class Garbage implements SupersededVersions {
     return history.floor >= this.#forgottenUpTo || steps <= FREE_SWEEP_STEPS + SWEEP_STEPS_PER_CHANGE * changes;
   }
 
-  async #endPass(history: History, found: SweepFindings, sync: CollectOptions['sync']): Promise<void> {
+  #endPass(history: History, found: SweepFindings): void {
     this.#sweep = null;
-    if (history.mode === 'draining') {
-      this.#isFirstDrainingPassDue = false;
-      // Versions may have been deleted with their tombstones before the pass reached them.
-      if (found.isConclusive && !this.#isClean()) await sync();
-      if (found.isConclusive && this.#isClean()) history.endDraining();
-    } else if (found.nextGarbageAt <= this.#sweepUpTo) this.#forget(found.nextGarbageAt, this.#sweepUpTo);
+    if (history.mode === 'draining') this.#isFirstDrainingPassDue = false;
+    else if (found.nextGarbageAt <= this.#sweepUpTo) this.#forget(found.nextGarbageAt, this.#sweepUpTo);
   }
 
   async #writeDeletions(writer: BatchWriter, batch: StoreBatch): Promise<void> {

@@ -27,7 +27,7 @@ interface Span {
 
 export interface RangeSweepsOwner {
   /** Takes the tombstones and marks of one chunk. */
-  found(findings: SweepFindings, sweep: Sweep): void;
+  found(findings: SweepFindings): void;
   writeDeletions(batch: StoreBatch): Promise<void>;
   /** Garbage between these timestamps is left to the sweep over the whole store. */
   forget(from: Timestamp, upTo: Timestamp): void;
@@ -78,7 +78,7 @@ export class RangeSweeps {
         throw error;
       });
       for (const { prefix, span, findings } of swept) {
-        owner.found(findings, span.sweep);
+        owner.found(findings);
         if (!findings.isEnd) continue;
         this.#running.delete(prefix);
         if (findings.nextGarbageAt <= span.upTo) this.#wait(prefix, { from: findings.nextGarbageAt, upTo: span.upTo });
@@ -98,7 +98,7 @@ export class RangeSweeps {
       if (span.from > floor || this.#running.has(prefix)) continue;
       this.#waiting.delete(prefix);
       const range = prefixRange(Buffer.from(prefix, 'latin1'));
-      this.#running.set(prefix, { ...span, sweep: new Sweep(this.#store, { range, beganClean: false }) });
+      this.#running.set(prefix, { ...span, sweep: new Sweep(this.#store, { range }) });
     }
   }
 }

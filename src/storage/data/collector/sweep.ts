@@ -74,22 +74,19 @@ export interface SweepFindings {
   readonly isEnd: boolean;
   /** Smallest timestamp at which a version that this scan kept becomes garbage. */
   readonly nextGarbageAt: Timestamp;
-  /** At the end of a scan while history drains: all earlier deletions were durable, and it found only tombstones. */
+  /** At the end of a scan while history drains: it has found only tombstones. */
   readonly isConclusive: boolean;
 }
 
 export interface SweepOptions {
   /** Default: all records. */
   readonly range?: RecordRange;
-  /** Every earlier deletion is durable. */
-  readonly beganClean: boolean;
   /** The history of the one key in the range begins at this timestamp, even if its mark is not written yet. */
   readonly start?: Timestamp;
 }
 
 export class Sweep {
   readonly #store: KeyValueStore;
-  readonly #beganClean: boolean;
   readonly #end: Uint8Array;
   /** Every key before this has been scanned. */
   #start: Uint8Array;
@@ -117,17 +114,16 @@ export class Sweep {
   #nextGarbageAt: Timestamp = NEVER;
   #hasVersions = false;
 
-  constructor(store: KeyValueStore, options: SweepOptions) {
+  constructor(store: KeyValueStore, options: SweepOptions = {}) {
     const range = options.range ?? allRecords();
     this.#store = store;
-    this.#beganClean = options.beganClean;
     this.#start = range.start;
     this.#end = range.end;
     this.#startAtLeast = options.start ?? 0;
   }
 
-  /** The caller has to keep a version that becomes garbage at `timestamp`. */
-  leaves(timestamp: Timestamp): void {
+  /** The scan keeps a version that becomes garbage at `timestamp`. */
+  #keeps(timestamp: Timestamp): void {
     this.#nextGarbageAt = Math.min(this.#nextGarbageAt, timestamp);
   }
 
@@ -202,7 +198,7 @@ export class Sweep {
       if (isFirst && isDeletion) {
         if (isDraining || timestamp <= history.floor) {
           tombstones.push({ key: copyBytes(this.#recordKey), timestamp });
-        } else this.leaves(timestamp);
+        } else this.#keeps(timestamp);
       } else {
         // Deletions go on adding tombstones while history drains, so these must not keep it from ending.
         if (isDraining) this.#hasVersions ||= !isDeletion;
@@ -221,7 +217,7 @@ export class Sweep {
       marked: this.#marked,
       isEnd: rest === null,
       nextGarbageAt: this.#nextGarbageAt,
-      isConclusive: this.#beganClean && !this.#hasVersions,
+      isConclusive: !this.#hasVersions,
     };
   }
 
@@ -267,7 +263,7 @@ export class Sweep {
     const start = historyStart(this.#store, this.#recordKey);
     if (start <= history.floor) return true;
     this.#keyStart = Math.max(this.#keyStart, start);
-    this.leaves(start);
+    this.#keeps(start);
     return false;
   }
 
@@ -286,7 +282,7 @@ export class Sweep {
       this.#carryMark(batch);
       return true;
     }
-    this.leaves(supersededAt);
+    this.#keeps(supersededAt);
     return false;
   }
 
@@ -296,7 +292,7 @@ export class Sweep {
     const present = historyStart(this.#store, this.#keyRecord);
     const start = Math.max(this.#keyStart, present);
     putHistoryStart(batch, this.#keyRecord, start);
-    this.leaves(start);
+    this.#keeps(start);
     if (start > present) this.#marked.push({ key: copyBytes(this.#keyRecord), start });
   }
 

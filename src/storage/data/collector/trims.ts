@@ -194,7 +194,7 @@ export class Trims {
     const [name, { key, start }] = first;
     this.#queue.delete(name);
     budget.left--;
-    return new Sweep(this.#store, { range: rangeOfKeyRecord(key), beganClean: false, start });
+    return new Sweep(this.#store, { range: rangeOfKeyRecord(key), start });
   }
 
   #rememberMark(mark: KeyStart): void {
