@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { createThreadRunner } from '../backup/thread-runner.ts';
 import { assert } from '../base/assert.ts';
-import { KahunaError } from '../base/errors.ts';
+import { codeOf, KahunaError } from '../base/errors.ts';
 import { FATAL_EXIT_CODES } from '../base/platform.ts';
 import { helpText } from '../config/describe.ts';
 import { Settings } from '../config/live.ts';
@@ -188,10 +188,6 @@ function whenReady(node: RunningNode, say: (node: RunningNode) => void): void {
     say(node);
   }, READY_CHECK_MS);
   timer.unref();
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof KahunaError ? error.code : undefined;
 }
 
 /** Prints the reason in one line and exits. */

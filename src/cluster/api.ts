@@ -2,6 +2,7 @@
  * What the server may ask of the cluster. work.ts describes its requests, and status.ts the reports that it gets.
  */
 import type { GroupId, NodeId, Slot, Timestamp } from '../base/ids.ts';
+import type { Call } from '../commands/framework/call.ts';
 import type { KeyspaceCounts } from '../commands/framework/keyspace-counts.ts';
 import type { FunctionSource } from '../commands/scripts/functions.ts';
 import type { Libraries } from '../commands/framework/libraries.ts';
@@ -34,7 +35,7 @@ import type {
   SentinelStatus,
 } from './status.ts';
 import type { Feature } from './versions.ts';
-import type { Call, QuickRead, Work, WriteMark } from './work.ts';
+import type { QuickRead, Work, WriteMark } from './work.ts';
 
 /** See requests/key-ranges.ts. */
 export interface RangeRequest extends Pick<PartRequest, 'database' | 'range' | 'withValues'> {

@@ -19,7 +19,7 @@
  * 3. A split separates the keys of a request. The router returns all requests that are unanswered.
  */
 import type { GroupId } from '../base/ids.ts';
-import type { JobCall } from '../partition/evaluate/job.ts';
+import type { Call } from '../commands/framework/call.ts';
 import { type PipelinedJob, UnansweredReads } from './unanswered-reads.ts';
 
 const SEVERAL = -1;
@@ -54,7 +54,7 @@ export class PipelineOrder {
     this.#answeredCount = 0;
   }
 
-  admits(call: JobCall | null, group: GroupId, underWay: number, wasReturned: boolean): boolean {
+  admits(call: Call | null, group: GroupId, underWay: number, wasReturned: boolean): boolean {
     if (underWay >= this.#window && (wasReturned || this.#undeclaredIn !== null)) return false;
     if (this.#undeclaredIn !== null && group !== this.#undeclaredIn) return false;
     // If an earlier request were returned from another partition, it would wait for as long as this one blocks.

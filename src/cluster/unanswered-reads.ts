@@ -5,8 +5,9 @@
  */
 import { mustExist } from '../base/assert.ts';
 import { latin1Of } from '../base/latin1.ts';
+import type { Call } from '../commands/framework/call.ts';
 import { keyIndicesIfValid } from '../commands/framework/key-indices.ts';
-import { callsOf, type Job, type JobCall } from '../partition/evaluate/job.ts';
+import { callsOf, type Job } from '../partition/evaluate/job.ts';
 
 /** The requests under way form a list, in order of their counters. */
 export interface PipelinedJob extends Job {
@@ -70,7 +71,7 @@ function keysOf(request: Job): readonly Key[] {
   return keys.map((key) => (key.length > KEY_BYTES_MAX ? ANY : latin1Of(key)));
 }
 
-export function mayUseUndeclaredKeys({ command, argv }: JobCall): boolean {
+export function mayUseUndeclaredKeys({ command, argv }: Call): boolean {
   if (command.scriptRequests !== null) return !command.scriptRequests.usesOnlyDeclaredKeys(argv);
   return command.allKeys !== null || (command.patternDenial?.(argv) ?? null) !== null;
 }

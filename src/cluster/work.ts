@@ -1,25 +1,11 @@
 /** The requests that sessions give to the cluster, and the order among those of one session. Part of api.ts. */
 import type { GroupId, LogIndex, NodeId, Timestamp } from '../base/ids.ts';
-import type { DataCommand } from '../commands/framework/spec.ts';
+import type { Call, TransactionCalls } from '../commands/framework/call.ts';
 import { authorNumber } from '../partition/leader/change-authors.ts';
 import type { Protocol, Reply } from '../resp/reply.ts';
 import type { Trace } from '../txn/trace.ts';
 import { PipelineOrder } from './pipeline-order.ts';
 import type { PartitionDescription } from './status.ts';
-
-/** One command to be evaluated at a leader. The buffers belong to the call: the server does not reuse them. */
-export interface Call {
-  readonly command: DataCommand;
-  /** argv[0] is the name as the client wrote it. */
-  readonly argv: readonly Buffer[];
-  readonly database: number;
-}
-
-export interface WatchedKey {
-  readonly database: number;
-  readonly key: Buffer;
-  readonly version: Timestamp;
-}
 
 /**
  * One piece of work of a session. The cluster calls `complete` exactly once, possibly during `submit`, and in any order
@@ -31,7 +17,7 @@ export interface Work {
    * MULTI/EXEC: all or nothing in one step; `call` is null then. The reply is an array, or null if a watched key
    * changed.
    */
-  readonly transaction: { readonly calls: readonly Call[]; readonly watched: readonly WatchedKey[] } | null;
+  readonly transaction: TransactionCalls | null;
   readonly protocol: Protocol;
   /** CLIENT NO-TOUCH: reading a key does not count as an access to it. */
   readonly isNoTouch: boolean;

@@ -3,6 +3,7 @@
  * those of Redis 7.2 (src/config.c), because CONFIG SET returns them.
  */
 import { KahunaError } from '../base/errors.ts';
+import { withPort } from '../base/host-port.ts';
 
 /** Reads and writes one kind of value. `read` throws InvalidValue. */
 export interface ValueKind<T> {
@@ -266,9 +267,7 @@ function readHostPort(word: string): HostPort {
   return { host, port };
 }
 
-function writeHostPort({ host, port }: HostPort): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}
+const writeHostPort = ({ host, port }: HostPort): string => withPort(host, port);
 
 const splitList = (value: string): string[] => value.split(/[\s,]+/).filter((word) => word !== '');
 

@@ -13,7 +13,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
-import { link, open, readFile, rename, rm } from 'node:fs/promises';
+import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -100,7 +100,7 @@ async function writeNames(names: readonly string[], content: string): Promise<vo
 /** The file appears with its whole content, and replaces only that of a dead holder. */
 async function writeName(path: string, content: string): Promise<void> {
   const mine = `${path}.${process.pid}.${randomBytes(6).toString('hex')}`;
-  await writePrivate(mine, content);
+  await writeFile(mine, content, { flag: 'wx', mode: 0o600 });
   try {
     if (await maybeLink(mine, path)) return;
     const holder = parse(await maybeRead(path));
@@ -160,15 +160,6 @@ function parse(text: string | null): Holder | null {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
     return null;
-  }
-}
-
-async function writePrivate(path: string, content: string): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  try {
-    await file.writeFile(content);
-  } finally {
-    await file.close();
   }
 }
 

@@ -7,6 +7,7 @@ import type { LookupAddress } from 'node:dns';
 import { isIP } from 'node:net';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Timers } from '../base/platform.ts';
+import { within } from '../base/timeouts.ts';
 
 /** Time to wait for a look-up, in ms, with and without known addresses. The look-up goes on, for the next use. */
 export const KNOWN_WAIT_MS = 250;
@@ -35,13 +36,8 @@ export class NameResolver {
     const family = isIP(host);
     if (family !== 0) return [{ address: host, family }];
     const waitMs = this.#known.has(host) ? KNOWN_WAIT_MS : UNKNOWN_WAIT_MS;
-    const failure = await new Promise<string | null>((resolve) => {
-      const timer = this.#timers.after(waitMs, () => resolve(`the name server has not answered within ${waitMs} ms`));
-      void this.#refresh(host).then((outcome) => {
-        timer.cancel();
-        resolve(outcome);
-      });
-    });
+    const late = `the name server has not answered within ${waitMs} ms`;
+    const failure = await within(this.#timers, waitMs, this.#refresh(host), late);
     const addresses = this.#known.get(host);
     if (addresses !== undefined) return addresses;
     throw new KahunaError('NAME', `the name ${host} does not resolve: ${failure ?? 'it has no address'}`);

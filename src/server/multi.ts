@@ -13,7 +13,7 @@
 import { assert, mustExist } from '../base/assert.ts';
 import { endOfTick } from '../base/pause.ts';
 import { slotOfKey } from '../base/slots.ts';
-import type { Call, WatchedKey } from '../cluster/work.ts';
+import type { Call, TransactionCalls, WatchedKey } from '../commands/framework/call.ts';
 import { guardSpec, placeholderSpec } from '../commands/once/once.ts';
 import { compactReply, encodeReply } from '../resp/encode.ts';
 import { execAbortBecause, fail, genericError } from '../resp/errors.ts';
@@ -27,7 +27,6 @@ import { recordCall, transactionRefusal } from './once.ts';
 import { ensureScript, lacksScript, loadScript, scriptRefusal } from './scripts/script-bodies.ts';
 import type { ServerComponents } from './server-components.ts';
 import { asExecRefusal, TransactionWork } from './session/pending.ts';
-import type { TransactionCalls } from './session/pending.ts';
 import { type QueuedCommand, QueuedTransaction } from './session/queued-transaction.ts';
 import { ANSWERED_LATER } from './session/session-reply.ts';
 import type { SessionReply } from './session/session-reply.ts';

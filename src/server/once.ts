@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { mustExist } from '../base/assert.ts';
 import { encode } from '../base/schema.ts';
-import type { Call } from '../cluster/work.ts';
 import { mustIntegerIn } from '../commands/framework/args.ts';
+import type { Call } from '../commands/framework/call.ts';
 import { databaseOfCall } from '../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../commands/framework/spec.ts';
 import { ONCE_REQUEST } from '../commands/once/once.ts';

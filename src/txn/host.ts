@@ -2,12 +2,13 @@
 import type { GroupId, LogIndex, NodeId, Slot } from '../base/ids.ts';
 import type { Logger } from '../base/log.ts';
 import type { Clock, Random, Timers } from '../base/platform.ts';
+import type { Call, TransactionCalls } from '../commands/framework/call.ts';
 import type { EncodingLimits } from '../commands/framework/encoding-limits.ts';
 import type { CommandFeature } from '../commands/framework/features.ts';
 import type { Announcement } from '../commands/framework/publication.ts';
 import type { DataCommand } from '../commands/framework/spec.ts';
 import type { EventDemand } from '../partition/evaluate/event-demand.ts';
-import type { JobCall, JobTransaction, Unblocking } from '../partition/evaluate/job.ts';
+import type { Unblocking } from '../partition/evaluate/job.ts';
 import type { KeyspaceStats } from '../partition/evaluate/keyspace-stats.ts';
 import type { Step } from '../partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../partition/records/open-transactions.ts';
@@ -109,7 +110,7 @@ export interface Leaders {
    * Runs calls in one partition, all or nothing, on behalf of the request's client, whose mark receives the position of
    * the write. A single call does not block, but is answered after earlier ones.
    */
-  runIn(group: GroupId, calls: readonly JobCall[], request: Request): Promise<Reply>;
+  runIn(group: GroupId, calls: readonly Call[], request: Request): Promise<Reply>;
   /**
    * Has the group's leader carry out a step. A write is applied exactly once, even if leaders change meanwhile. Never
    * rejects. The answer may be an error: after TRYAGAIN and CLUSTERDOWN the step was not and will not be carried out,
@@ -145,8 +146,8 @@ export type EndOfWait = Unblocking | 'gone';
 
 /** A request whose keys lie in several partitions. */
 export interface Request {
-  readonly call: JobCall | null;
-  readonly transaction: JobTransaction | null;
+  readonly call: Call | null;
+  readonly transaction: TransactionCalls | null;
   /** The transaction consists of pipelined requests (cluster/requests/transactions/pipelines.ts). */
   readonly isCombined?: boolean;
   readonly protocol: Protocol;

@@ -14,8 +14,8 @@
 import { assert, mustExist } from '../base/assert.ts';
 import type { GroupId } from '../base/ids.ts';
 import { encode } from '../base/schema.ts';
+import type { Call } from '../commands/framework/call.ts';
 import { keyIndices } from '../commands/framework/key-indices.ts';
-import type { JobCall } from '../partition/evaluate/job.ts';
 import { releaseSpec } from '../partition/evaluate/steps/participant-reads.ts';
 import { awaitSpec, findSpec } from '../partition/evaluate/steps/reservations.ts';
 import { stepCall } from '../partition/evaluate/steps/transaction-steps.ts';
@@ -179,7 +179,7 @@ function reservedKey(reply: Reply, keys: readonly KeyCheck[]): KeyCheck {
 }
 
 /** The same command for this key alone; null if it needs all its keys. */
-function aboutOne({ command, argv, database }: JobCall, { key }: KeyName): JobCall | null {
+function aboutOne({ command, argv, database }: Call, { key }: KeyName): Call | null {
   if (command.aboutOne === null) return null;
   const at = keyIndices(command, argv).find((i) => argv[i]?.toString('latin1') === key);
   return { command, argv: command.aboutOne(argv, mustExist(at, 'the request names the key')), database };

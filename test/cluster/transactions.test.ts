@@ -3,6 +3,7 @@
  * answers. A router and real leaders of two partitions on one node; the test may delay the jobs of one of them.
  */
 import { encode } from '../../src/base/schema.ts';
+import type { Call } from '../../src/commands/framework/call.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
 import { strict as assert } from 'node:assert';
 import type { GroupId } from '../../src/base/ids.ts';
@@ -15,7 +16,7 @@ import type { Router } from '../../src/cluster/requests/router.ts';
 import { Args } from '../../src/commands/framework/args.ts';
 import type { View } from '../../src/commands/framework/view.ts';
 import { WrongPartition } from '../../src/partition/evaluate/evaluation-interrupts.ts';
-import type { Job, JobCall } from '../../src/partition/evaluate/job.ts';
+import type { Job } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
@@ -148,11 +149,11 @@ class World {
   }
 
   /** Sends a request of the session; several commands are a transaction. */
-  send(name: string, ...calls: readonly (readonly string[] | JobCall)[]): Work {
+  send(name: string, ...calls: readonly (readonly string[] | Call)[]): Work {
     return this.sendFor(this.mark, name, ...calls);
   }
 
-  sendFor(mark: WriteMark, name: string, ...argvs: readonly (readonly string[] | JobCall)[]): Work {
+  sendFor(mark: WriteMark, name: string, ...argvs: readonly (readonly string[] | Call)[]): Work {
     const calls = argvs.map((one) => ('command' in one ? one : callOf(one)));
     const work: Work = {
       call: calls.length === 1 ? (calls[0] ?? null) : null,
@@ -193,7 +194,7 @@ class World {
  * A script that writes keys that it does not declare: it begins in any partition, and finds that the keys lie in
  * another one.
  */
-function scriptOf(value: string, ...keys: readonly string[]): JobCall {
+function scriptOf(value: string, ...keys: readonly string[]): Call {
   const call = callOf(['DBSIZE']);
   const run = (view: View): Reply => {
     if (!(view instanceof TransactionView)) throw new WrongPartition();

@@ -16,9 +16,10 @@ import type {
   ReplicaStatus,
   ScrubReport,
 } from '../../src/cluster/status.ts';
+import type { Call, WatchedKey } from '../../src/commands/framework/call.ts';
 import { Settings } from '../../src/config/live.ts';
 import { type Feature, VERSIONS, versionNumbered } from '../../src/cluster/versions.ts';
-import type { Call, QuickRead, WatchedKey, Work, WriteMark } from '../../src/cluster/work.ts';
+import type { QuickRead, Work, WriteMark } from '../../src/cluster/work.ts';
 import type { HoldsApi } from '../../src/cluster/holds.ts';
 import { ReplicatedFunctions } from '../../src/cluster/metadata/function-catalog.ts';
 import { SlowScriptReports } from '../../src/cluster/members/slow-scripts.ts';

@@ -5,8 +5,8 @@
  */
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
+import type { WatchedKey } from '../../src/commands/framework/call.ts';
 import type { View } from '../../src/commands/framework/view.ts';
-import type { JobWatch } from '../../src/partition/evaluate/job.ts';
 import { lockSpec, releaseSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
 import { LOCK_REQUEST, TRANSACTION_IDS } from '../../src/partition/records/transaction-messages.ts';
 import { clusterDown, tryAgain, uncertain } from '../../src/resp/errors.ts';
@@ -458,11 +458,11 @@ describe('a coordinator', () => {
   it('compares the watched versions in all partitions with the present ones', async () => {
     const world = await Partitions.create();
     await world.ask('SET', '1a', 'x');
-    const watch = async (key: string): Promise<JobWatch> => {
+    const watch = async (key: string): Promise<WatchedKey> => {
       const version = Number(/:(\d+)/.exec(await world.ask('%WATCH', key))?.[1]);
       return { database: 0, key: Buffer.from(key), version };
     };
-    const exec = async (watched: readonly JobWatch[]): Promise<string> => {
+    const exec = async (watched: readonly WatchedKey[]): Promise<string> => {
       const request = world.request({
         calls: [
           ['SET', '2b', 'y'],
@@ -479,7 +479,7 @@ describe('a coordinator', () => {
     await world.ask('DEL', '3absent');
     assert.equal(await exec(watched), '*-1', 'absent, and was there in between');
     assert.equal(await exec([await watch('1a'), await watch('2b')]), '*2 +OK :3');
-    assert.equal(await exec([watched[0] as JobWatch]), '*2 +OK :4');
+    assert.equal(await exec([watched[0] as WatchedKey]), '*2 +OK :4');
     assert.equal(await world.run(['SET', '1a', 'x'], ['SET', '2d', 'x']), '*2 +OK +OK');
     assert.equal(await exec(watched.slice(0, 1)), '*-1', 'another transaction has written it');
     assert.equal(await world.ask('GET', '3c'), '$1 4');

@@ -4,6 +4,7 @@
  * step is recorded as a line, and the test may answer the step itself, delay it, or lose its answer.
  */
 import { decode, encode } from '../../src/base/schema.ts';
+import type { Call, WatchedKey } from '../../src/commands/framework/call.ts';
 import type { Step } from '../../src/partition/evaluate/steps/transaction-steps.ts';
 import type { LockablePartition } from '../../src/partition/records/open-transactions.ts';
 import { DEFAULT_ENCODING_LIMITS } from '../../src/commands/framework/encoding-limits.ts';
@@ -14,7 +15,6 @@ import type { TimerHandle } from '../../src/base/platform.ts';
 import type { Publication } from '../../src/commands/framework/publication.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
 import { dataCommands } from '../../src/commands/index.ts';
-import type { JobCall, JobWatch } from '../../src/partition/evaluate/job.ts';
 import { EventDemand } from '../../src/partition/evaluate/event-demand.ts';
 import { KeyspaceStats } from '../../src/partition/evaluate/keyspace-stats.ts';
 import { PARTS_REQUEST } from '../../src/partition/records/collection-parts.ts';
@@ -58,7 +58,7 @@ export function addSpecs(more: readonly DataCommand[]): void {
 }
 
 /** `argv` as a call of the first database, or of another one. */
-export function callOf(argv: readonly string[], database = 0): JobCall {
+export function callOf(argv: readonly string[], database = 0): Call {
   const [name = '', sub = ''] = argv.map((word) => word.toUpperCase());
   const command = specs.get(`${name}|${sub}`) ?? specs.get(name);
   if (command === undefined) throw new Error(`no command ${name}`);
@@ -216,7 +216,7 @@ export class Partitions implements TransactionHost {
     };
   }
 
-  runIn(group: GroupId, calls: readonly JobCall[], { mark }: Request): Promise<Reply> {
+  runIn(group: GroupId, calls: readonly Call[], { mark }: Request): Promise<Reply> {
     const name = `request ${this.#count++}`;
     const argvs = calls.map(({ command, argv }) => [
       command.name,
@@ -307,7 +307,7 @@ export class Partitions implements TransactionHost {
   request(fields: {
     readonly calls: readonly (readonly string[])[];
     readonly isExec?: boolean;
-    readonly watched?: readonly JobWatch[];
+    readonly watched?: readonly WatchedKey[];
     readonly deadlineMs?: number;
     readonly mark?: TestMark;
   }): Request {

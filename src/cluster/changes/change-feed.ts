@@ -8,6 +8,7 @@
 import type { Timestamp } from '../../base/ids.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
+import { within } from '../../base/timeouts.ts';
 import { databaseSwapped, fail, mustNotBeFuture, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
@@ -111,10 +112,7 @@ export class ClusterChangeFeed implements ChangeFeed {
     const { database, filter } = request;
     const found = this.#past.find({ database, filter, after, upTo: log.closed });
     const { clock, timers } = this.#host;
-    const inTime = await new Promise<Found | null>((resolve, reject) => {
-      const timer = timers.after(Math.max(0, untilMs - clock.monotonicMs()), () => resolve(null));
-      void found.then(resolve, reject).finally(() => timer.cancel());
-    });
+    const inTime = await within(timers, Math.max(0, untilMs - clock.monotonicMs()), found, null);
     return inTime === null ? null : past(inTime, request, after);
   }
 

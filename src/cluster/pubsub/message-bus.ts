@@ -88,7 +88,7 @@ export interface MessageBusHost {
 
 interface Peer {
   readonly node: NodeId;
-  /** True once the node has announced that it answers; a node of an older version does not. */
+  /** False before the node's first answer, and after a late one: publishers do not wait for it then. */
   isAnswering: boolean;
   untakenBytes: number;
 }
@@ -250,15 +250,10 @@ export class MessageBus implements PubSub {
    * events for its subscribers.
    */
   async wantEvents(bits: number): Promise<void> {
-    const { eventDemand, messenger, node: self } = this.#host;
+    const { eventDemand, node: self } = this.#host;
     eventDemand.told(self, bits);
     const demand = { id: this.#calls.nextId(), bits };
-    const answers: Promise<unknown>[] = [];
-    for (const { node } of this.#peers) {
-      if (eventDemand.takesEvents(node)) answers.push(this.#calls.call(node, EVENT_DEMAND, demand, ANSWER_MS));
-      else messenger.send(node, EVENT_DEMAND, demand);
-    }
-    await Promise.all(answers);
+    await Promise.all(this.#peers.map(({ node }) => this.#calls.call(node, EVENT_DEMAND, demand, ANSWER_MS)));
   }
 
   #drop({ node }: Peer): void {

@@ -7,10 +7,11 @@
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
 import type { Random } from '../../base/platform.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import type { AllKeys } from '../../commands/framework/spec.ts';
 import { slotToAsk } from '../../partition/records/scanner.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
-import type { Call, Work } from '../work.ts';
+import type { Work } from '../work.ts';
 import type { LiveTopology } from '../topology.ts';
 import { askPartition } from './group-calls.ts';
 import { cursorOf, readScanPage } from './scan-pages.ts';

@@ -7,6 +7,7 @@
 import { EPHEMERAL_GROUP, type GroupId, type Timestamp } from '../../base/ids.ts';
 import type { Clock } from '../../base/platform.ts';
 import { encode, type Schema } from '../../base/schema.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import type { ScriptKind } from '../../commands/framework/view.ts';
@@ -28,7 +29,7 @@ import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import { answerOf } from '../../txn/step-replies.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { mustSucceed } from '../internal-replies.ts';
-import { type Call, type Work, WriteMark } from '../work.ts';
+import { type Work, WriteMark } from '../work.ts';
 import { joinKeyspaces, keyspaceOf, keyspaceSpec, timestampSpec } from '../metadata/internal-specs.ts';
 import type { LiveTopology } from '../topology.ts';
 import { decodedReply, UNREADABLE } from './decoded-reply.ts';

@@ -21,9 +21,10 @@ import { KahunaError } from '../../base/errors.ts';
 import type { GroupId, LogIndex, Term } from '../../base/ids.ts';
 import { sliceLatin1 } from '../../base/latin1.ts';
 import * as s from '../../base/schema.ts';
+import type { Call, TransactionCalls, WatchedKey } from '../../commands/framework/call.ts';
 import { NO_DATABASE } from '../../commands/framework/ephemeral.ts';
 import { acceptsArguments, type DataCommand } from '../../commands/framework/spec.ts';
-import type { Job, JobCall, JobTransaction, JobWatch } from '../../partition/evaluate/job.ts';
+import type { Job } from '../../partition/evaluate/job.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { answerStream, requestStream } from '../message-streams.ts';
@@ -91,8 +92,8 @@ export interface DecodedRequest {
    * Name of a command that this version does not know; there is neither a call nor a transaction then. Otherwise null.
    */
   readonly unknownCommand: string | null;
-  readonly call: JobCall | null;
-  readonly transaction: JobTransaction | null;
+  readonly call: Call | null;
+  readonly transaction: TransactionCalls | null;
 }
 
 export function writeRequest(
@@ -141,7 +142,7 @@ export function writeRequest(
   }
 }
 
-function writeCall(writer: ByteWriter, call: JobCall): void {
+function writeCall(writer: ByteWriter, call: Call): void {
   writer.u8(call.database);
   writeShortText(writer, call.command.name);
   writer.u32(call.argv.length);
@@ -188,7 +189,7 @@ export function readRequest(
   if ((flags & FLAG_PIPELINE) !== 0 && pipeline === 0) throw malformed('it names pipeline 0');
   const unansweredFrom = pipeline === 0 ? 0 : reader.u64();
   const count = reader.u32();
-  const calls: JobCall[] = [];
+  const calls: Call[] = [];
   let unknownCommand: string | null = null;
   for (let left = count; left > 0; left--) {
     const call = readCall(reader, memory, commandOf);
@@ -196,7 +197,7 @@ export function readRequest(
     else calls.push(call);
   }
   const isTransaction = (flags & FLAG_TRANSACTION) !== 0;
-  const watched: JobWatch[] = [];
+  const watched: WatchedKey[] = [];
   if (isTransaction) {
     for (let left = reader.u32(); left > 0; left--) {
       const database = checkedDatabase(reader.u8());
@@ -233,7 +234,7 @@ function readCall(
   reader: ByteReader,
   memory: ArrayBufferLike,
   commandOf: (name: string) => DataCommand | undefined,
-): JobCall | string {
+): Call | string {
   const database = reader.u8();
   const name = readShortText(reader);
   const argv: Buffer[] = [];

@@ -6,11 +6,12 @@
 import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import { EPHEMERAL_GROUP, type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { latin1Of } from '../../base/latin1.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { keyIndices } from '../../commands/framework/key-indices.ts';
 import { callsOf } from '../../partition/evaluate/job.ts';
 import { type ErrorReply, ReplyError } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
-import type { Call, Work } from '../work.ts';
+import type { Work } from '../work.ts';
 import { successorOf } from '../metadata/merge-list.ts';
 import { type EntryJob, Route } from '../route.ts';
 import type { LiveTopology } from '../topology.ts';

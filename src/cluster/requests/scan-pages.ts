@@ -4,12 +4,13 @@
  * The partition that the cursor points into answers first. If it has no further keys and the page is not full, the next
  * one is asked, as if the client had sent the cursor. So a small database comes back in one call, as in Redis.
  */
+import type { Call } from '../../commands/framework/call.ts';
 import { SCAN_COUNT_DEFAULT } from '../../commands/keys/scans.ts';
 import { cursorAtSlot, slotOfCursor, slotToAsk } from '../../partition/records/scanner.ts';
 import type { Reply } from '../../resp/reply.ts';
 import type { PartitionDescription } from '../status.ts';
 import type { LiveTopology } from '../topology.ts';
-import type { Call, Work } from '../work.ts';
+import type { Work } from '../work.ts';
 import { askPartition, type GroupCallsHost } from './group-calls.ts';
 
 /** Each partition takes a round trip, so a page ends after this many. */

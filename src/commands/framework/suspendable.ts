@@ -1,13 +1,7 @@
 /** Runs one command of a script or an EXEC on a view that may fetch keys from other nodes (see `Fetching`). */
+import type { Call } from './call.ts';
 import { keyNamesIfValid } from './key-indices.ts';
-import type { DataCommand } from './spec.ts';
 import type { View } from './view.ts';
-
-interface Call {
-  readonly command: DataCommand;
-  readonly argv: readonly Buffer[];
-  readonly database: number;
-}
 
 /** The result of `run`; undefined if it must be repeated after a pause, in which the view fetches what it lacks. */
 export function runOrSuspend<T>(view: View, { command, argv, database }: Call, run: () => T): T | undefined {

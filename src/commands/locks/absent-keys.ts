@@ -7,9 +7,10 @@
  */
 import type { Reply } from '../../resp/reply.ts';
 import { PackedCollection } from '../../values/collections/packed.ts';
-import { DATABASE_COUNT, type Namespace } from '../../values/value.ts';
+import { DATABASE_COUNT } from '../../values/value.ts';
 import type { KeyRef } from '../collections/elements.ts';
 import type { Args } from '../framework/args.ts';
+import type { Call } from '../framework/call.ts';
 import { keyNamesIfValid } from '../framework/key-indices.ts';
 import { look } from '../framework/lookup.ts';
 import type { DataCommand } from '../framework/spec.ts';
@@ -30,12 +31,6 @@ export function runNotingAbsence(view: View, command: DataCommand, args: Args, a
   const reply = view.run(command, args);
   if (lockKeysOf(view.encodingLimits) === null) absent?.afterCommand(view, { command, argv, database }, reply);
   return reply;
-}
-
-interface Call {
-  readonly command: DataCommand;
-  readonly argv: readonly Buffer[];
-  readonly database: Namespace;
 }
 
 /** The keys that one script or transaction has found absent. */

@@ -7,8 +7,9 @@ import { fail, NOT_AN_INTEGER } from '../../resp/errors.ts';
 import { parseInt64 } from '../../values/integer.ts';
 import { EPHEMERAL_DATABASE, LOCK_NAMESPACE } from '../../values/value.ts';
 import { Args, isToken } from '../framework/args.ts';
+import type { Call } from '../framework/call.ts';
 import { keyIndicesIfValid, keyUse } from '../framework/key-indices.ts';
-import type { CommandSpec, DataCommand } from '../framework/spec.ts';
+import type { CommandSpec } from '../framework/spec.ts';
 import { renewKeySpec } from '../keys/renewal.ts';
 import { keptSetOptions } from '../keys/versions.ts';
 import {
@@ -100,11 +101,7 @@ export function extendRequest({ family, resource, owner, database }: LeaseName, 
 }
 
 /** The call that the node sends in place of that request; null for a lock. */
-export function keyRenewal(
-  { family, resource, database }: LeaseName,
-  ttlMs: number,
-  token: number,
-): { readonly command: DataCommand; readonly argv: readonly Buffer[]; readonly database: number } | null {
+export function keyRenewal({ family, resource, database }: LeaseName, ttlMs: number, token: number): Call | null {
   if (family !== KEYS) return null;
   return { command: renewKeySpec, argv: [renewKeySpec.name, resource, ttlMs, token].map(bytesOf), database };
 }

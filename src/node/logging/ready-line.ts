@@ -1,5 +1,6 @@
 /** The lines that report a started server: how to connect, and how to open the console. */
 import { resolve } from 'node:path';
+import { withPort } from '../../base/host-port.ts';
 import { listenAddresses } from '../../config/network-settings.ts';
 import type { SettingValues } from '../../config/settings.ts';
 import { hasPlainPort } from '../../config/tls-settings.ts';
@@ -44,5 +45,5 @@ export function consoleUrlOf(values: SettingValues): string {
   const port = values['admin-port'] || SUGGESTED_ADMIN_PORT;
   const [bound = ''] = listenAddresses(values['admin-bind']).map(({ host }) => host);
   const host = WILDCARDS.get(bound) ?? bound;
-  return `${values['admin-tls'] ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}/`;
+  return `${values['admin-tls'] ? 'https' : 'http'}://${withPort(host, port)}/`;
 }

@@ -10,6 +10,7 @@ import {
   type SocketConstructorOpts,
 } from 'node:net';
 import { pieceOf, pooledCopy } from '../../base/buffer-piece.ts';
+import { withPort } from '../../base/host-port.ts';
 import type {
   AcceptOptions,
   Connection,
@@ -20,6 +21,7 @@ import type {
 } from '../../base/platform.ts';
 import { LookupProcess } from '../lookup-process.ts';
 import { NameResolver } from '../name-resolver.ts';
+import { NodeTimers } from './platform-time.ts';
 import { UnansweredSockets } from './unanswered-sockets.ts';
 
 /** Default idle time after which TCP checks whether the other side still exists, in ms. */
@@ -181,11 +183,6 @@ function withReader(accepted: Socket, reader: Reader): Socket {
   return new Socket({ handle, allowHalfOpen: true, onread: reader } as SocketConstructorOpts);
 }
 
-/** In Redis's notation: 127.0.0.1:6379, [::1]:6379. */
-export function withPort(address = '?', port = 0): string {
-  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
-}
-
 class TcpListener implements Listener {
   readonly port: number;
   readonly #server: Server;
@@ -208,12 +205,7 @@ class TcpListener implements Listener {
 const BACKLOG = 511;
 
 const lookups = new LookupProcess();
-const names = new NameResolver((host) => lookups.lookUp(host), {
-  after: (delayMs, callback) => {
-    const timeout = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timeout) };
-  },
-});
+const names = new NameResolver((host) => lookups.lookUp(host), new NodeTimers());
 
 /** Rejects with KahunaError 'NAME' if the name has none. */
 export async function addressesOf(host: string): Promise<string[]> {

@@ -1,8 +1,9 @@
 /** TLS handshakes, of accepted connections and of those to other nodes. */
 import { createServer, type Socket } from 'node:net';
 import type { SecureContext, Server, TlsOptions, TLSSocket } from 'node:tls';
+import { withPort } from '../../base/host-port.ts';
 import type { AcceptOptions, Connection, Listener, ListenOptions } from '../../base/platform.ts';
-import { bindServer, lookupOf, TcpConnection, whenConnected, withPort } from '../platform/platform-network.ts';
+import { bindServer, lookupOf, TcpConnection, whenConnected } from '../platform/platform-network.ts';
 import { tlsModule } from './credentials.ts';
 
 const HANDSHAKE_MS_MAX = 10_000;

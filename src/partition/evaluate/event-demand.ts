@@ -39,11 +39,6 @@ export class EventDemand {
     return this.#bits.get(node) ?? 0;
   }
 
-  /** False if the node runs a version without keyspace events, and could not read an answer that carries some. */
-  takesEvents(node: NodeId): boolean {
-    return this.#bits.has(node);
-  }
-
   /** True if subscribers of the node may receive events of this class. */
   isWantedBy(node: NodeId, eventClass: number): boolean {
     return (heardClasses(this.bitsOf(node)) & eventClass) !== 0;

@@ -3,36 +3,19 @@
  * passes through evaluation, the batch and the answer.
  */
 import { AssertionFailure } from '../../base/assert.ts';
-import type { LogIndex, NodeId, Timestamp } from '../../base/ids.ts';
-import type { CommandOrigin, DataCommand } from '../../commands/framework/spec.ts';
+import type { LogIndex, NodeId } from '../../base/ids.ts';
+import type { Call, TransactionCalls } from '../../commands/framework/call.ts';
+import type { CommandOrigin } from '../../commands/framework/spec.ts';
 import { TAKES } from '../../commands/framework/key-uses.ts';
 import { tryAgain, uncertain } from '../../resp/errors.ts';
 import type { ErrorReply, Protocol, Reply } from '../../resp/reply.ts';
-import type { Namespace } from '../../values/value.ts';
 import type { RequestId } from '../records/entry-format.ts';
 import { type JobState, mayFollow } from './job-state.ts';
 
-export interface JobCall {
-  readonly command: DataCommand;
-  readonly argv: readonly Buffer[];
-  readonly database: Namespace;
-}
-
 /** A client's read that may be answered without a job. */
-export interface DirectCall extends JobCall {
+export interface DirectCall extends Call {
   readonly protocol: Protocol;
   readonly isNoTouch: boolean;
-}
-
-export interface JobWatch {
-  readonly database: Namespace;
-  readonly key: Buffer;
-  readonly version: Timestamp;
-}
-
-export interface JobTransaction {
-  readonly calls: readonly JobCall[];
-  readonly watched: readonly JobWatch[];
 }
 
 /** The single command of a request, or the commands of its transaction. */
@@ -59,8 +42,8 @@ type JobFields = RequestId & Pick<Job, 'owner' | 'call' | 'transaction' | 'proto
 export class Job implements RequestId {
   readonly owner: JobOwner;
   /** The single command; null for a transaction. */
-  readonly call: JobCall | null;
-  readonly transaction: JobTransaction | null;
+  readonly call: Call | null;
+  readonly transaction: TransactionCalls | null;
   readonly protocol: Protocol;
   /** Monotonic ms of this node. */
   deadlineMs: number;
@@ -199,6 +182,6 @@ function bytesOf(argv: readonly Uint8Array[]): number {
 }
 
 /** True if the call may set or reveal a time. */
-export function tellsTime({ command, argv }: JobCall): boolean {
+export function tellsTime({ command, argv }: Call): boolean {
   return argv.length >= command.tellsTimeFrom;
 }

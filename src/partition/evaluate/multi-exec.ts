@@ -6,6 +6,7 @@ import { assert } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { AnswerSize } from '../../commands/framework/answer-size.ts';
 import type { Args } from '../../commands/framework/args.ts';
+import type { Call, TransactionCalls } from '../../commands/framework/call.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
@@ -15,12 +16,11 @@ import { AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.t
 import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { isSuspend } from './evaluation-interrupts.ts';
-import type { JobCall, JobTransaction } from './job.ts';
 
 type RunCommand = (command: DataCommand) => Reply;
 
 /** Answers as EXEC does. A command that fails changes nothing and does not undo the others. May throw Unfinished. */
-export function runTransaction(view: View, args: Args, transaction: JobTransaction): Reply {
+export function runTransaction(view: View, args: Args, transaction: TransactionCalls): Reply {
   const [first] = transaction.calls;
   if (first?.command !== guardSpec) return takeSteps(view, transactionSteps(view, args, transaction, 0));
   // A repetition is answered whatever has become of the watched keys and the free space since.
@@ -37,7 +37,7 @@ export function runTransaction(view: View, args: Args, transaction: JobTransacti
 }
 
 /** Runs the calls from the index `from` on. */
-function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransaction, from: number): InSteps<Reply> {
+function* transactionSteps(view: View, args: Args, { watched, calls }: TransactionCalls, from: number): InSteps<Reply> {
   const checks = watched.map(({ database, key, version }) => ({
     namespace: view.namespaceOf(database),
     key: key.toString('latin1'),
@@ -73,7 +73,7 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: JobTransa
 export function runCall(
   view: View,
   args: Args,
-  call: JobCall,
+  call: Call,
   run: RunCommand = (command) => view.run(command, args),
 ): Reply | Unfinished {
   if (call.command.allKeys !== null) view.beforeAllKeys();

@@ -16,6 +16,7 @@
 import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import { ELEMENTS_PER_STEP, type InSteps } from '../../base/in-steps.ts';
 import { Args } from '../../commands/framework/args.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { keyIndices, keyNamespace, keyUse } from '../../commands/framework/key-indices.ts';
 import { Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident } from '../../commands/framework/view.ts';
@@ -25,7 +26,7 @@ import { EncodedReply, ErrorReply, type Protocol, type Reply, ReplyError } from 
 import { LargeCollection, newCollectionId } from '../../values/collections/large.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { RequestAborted } from '../evaluate/evaluation-interrupts.ts';
-import type { Job, JobCall } from '../evaluate/job.ts';
+import type { Job } from '../evaluate/job.ts';
 import { CopiedKeys } from '../evaluate/overlay/copied-keys.ts';
 import { CopyChanges } from '../evaluate/overlay/copy-changes.ts';
 import { Overlay } from '../evaluate/overlay/overlay.ts';
@@ -109,7 +110,7 @@ export class DetachedEvaluations implements JobHolder {
   }
 
   /** The keys with large collections that the call reads and that are in memory, fully or partly. */
-  #largeInputsOf({ command, argv, database }: JobCall): readonly ResidentKey[] {
+  #largeInputsOf({ command, argv, database }: Call): readonly ResidentKey[] {
     const { view } = this.#parts.evaluator;
     const namespace = keyNamespace(command, view.namespaceOf(database));
     return keyIndices(command, argv).flatMap((at, i) => {
@@ -118,7 +119,7 @@ export class DetachedEvaluations implements JobHolder {
     });
   }
 
-  *#evaluate(job: Job, call: JobCall): Task {
+  *#evaluate(job: Job, call: Call): Task {
     const { waitTable } = this.#parts;
     const changes = new CopyChanges();
     let overlay: Overlay<CopiedKeys> | null = null;
@@ -147,7 +148,7 @@ export class DetachedEvaluations implements JobHolder {
     yield* this.#conclude(job, { overlay, changes, reply });
   }
 
-  #snapshot(job: Job, call: JobCall): Overlay<CopiedKeys> {
+  #snapshot(job: Job, call: Call): Overlay<CopiedKeys> {
     const { evaluator } = this.#parts;
     const { view } = evaluator;
     evaluator.beginInBackground();
@@ -219,12 +220,12 @@ function isPartial({ value }: ResidentKey): boolean {
   return value instanceof LargeCollection && !value.isFullyLoaded;
 }
 
-function isLongWrite({ command, argv }: JobCall): boolean {
+function isLongWrite({ command, argv }: Call): boolean {
   if (argv.length > SHORT_ARGUMENTS && argv.length < ARGUMENTS_MIN) return false;
   return keyIndices(command, argv).length <= KEYS_MAX;
 }
 
-function* evaluated(overlay: Overlay<CopiedKeys>, { command, argv }: JobCall): InSteps<Reply> {
+function* evaluated(overlay: Overlay<CopiedKeys>, { command, argv }: Call): InSteps<Reply> {
   try {
     return command.run(overlay, new Args().reset(argv, overlay.source.namespace));
   } catch (thrown) {

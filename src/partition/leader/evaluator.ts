@@ -13,6 +13,7 @@
 import { AssertionFailure, assert, mustExist } from '../../base/assert.ts';
 import type { LogIndex } from '../../base/ids.ts';
 import { Args } from '../../commands/framework/args.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { mustAdmit } from '../../commands/framework/capacity.ts';
 import { KEY_EVENTS } from '../../commands/framework/key-events.ts';
 import { type Steps, takeSteps, Unfinished } from '../../commands/framework/steps.ts';
@@ -28,7 +29,7 @@ import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ExpiredKey } from '../evaluate/live-keys.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import type { EventDemand } from '../evaluate/event-demand.ts';
-import { type Job, type JobCall, tellsTime } from '../evaluate/job.ts';
+import { type Job, tellsTime } from '../evaluate/job.ts';
 import { runTransaction } from '../evaluate/multi-exec.ts';
 import { callSpec } from '../evaluate/steps/transaction-calls.ts';
 import { ANSWER_BYTES_PER_MS, BATCH_BYTES_MAX, LONG_ANSWER_BYTES } from '../limits.ts';
@@ -113,7 +114,7 @@ export class Evaluator {
   }
 
   /** Begins the evaluation of a read that has no job. */
-  beginRead(call: JobCall): void {
+  beginRead(call: Call): void {
     this.#begin(null, tellsTime(call));
     this.view.reads.related.beginCall(call);
   }
@@ -223,7 +224,7 @@ export class Evaluator {
   }
 
   /** Runs a read. Undoes it and returns undefined if the answer cannot leave now. */
-  tryRead(call: JobCall): Reply | undefined {
+  tryRead(call: Call): Reply | undefined {
     const { view } = this;
     view.stored.cold.request = call;
     try {
@@ -243,7 +244,7 @@ export class Evaluator {
     return undefined;
   }
 
-  #runCall(call: JobCall): Reply {
+  #runCall(call: Call): Reply {
     mustAdmit(this.view, call);
     this.#args.reset(call.argv, this.view.namespaceOf(call.database));
     this.view.countsLookups = call.command.countsLookups;
@@ -366,11 +367,8 @@ export class Evaluator {
  * The classes of events that an evaluation emits. The changes of an internal request have had their events already, so
  * it emits only expiries, unless it evaluates commands of a transaction.
  */
-function eventsOf(job: Job | null, demand: EventDemand): number {
-  const { classes } = demand;
-  if (job === null) return classes;
-  if (job.origin === 'node' && job.call?.command !== callSpec) return classes & KEY_EVENTS.expired;
-  return demand.takesEvents(job.node) ? classes : 0;
+function eventsOf(job: Job | null, { classes }: EventDemand): number {
+  return job?.origin === 'node' && job.call?.command !== callSpec ? classes & KEY_EVENTS.expired : classes;
 }
 
 /** The number of keys that are gone. A key is listed once for each time that it was found expired. */

@@ -10,6 +10,7 @@
  */
 import { AssertionFailure, assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { type Steps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type ScriptKind } from '../../commands/framework/view.ts';
@@ -18,7 +19,7 @@ import { INTERNAL_ERROR, PIPELINE_STOPPED, UNBLOCKED, WRONG_PARTITION, WRONG_TYP
 import { ErrorReply, NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
 import { ReplicaDamaged } from '../damage.ts';
 import { type Need, RequestAborted, Suspend, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
-import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { DirectCall, Job, Unblocking } from '../evaluate/job.ts';
 import { findSpec } from '../evaluate/steps/reservations.ts';
 import { commitSpec, prepareSpec } from '../evaluate/steps/participant.ts';
 import { lockSpec, readSpec } from '../evaluate/steps/participant-reads.ts';
@@ -96,7 +97,7 @@ export class RequestRunner {
    * Answers a read at once, if it need not keep order with others. Returns undefined if that is not possible: nothing
    * has happened then, and the caller submits the call as a job, which can wait. `supporter`: as in Job.
    */
-  answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
+  answerAtOnce(call: Call, supporter: NodeId): Reply | undefined {
     const { evaluator, answers, scheduler } = this.#parts;
     if (this.#isBusy() || !answers.isConfirmed(supporter)) return undefined;
     const startedMs = this.#host.clock.monotonicMs();
@@ -455,7 +456,7 @@ function hasWaitedOut({ call, waits, isUnblocked, firstRunMs }: Job, nowMs: numb
 }
 
 /** Nodes without support for functions send no second argument. */
-function killedKind({ argv }: JobCall): ScriptKind {
+function killedKind({ argv }: Call): ScriptKind {
   return argv[1]?.toString('latin1') === 'FUNCTION' ? 'FUNCTION' : 'SCRIPT';
 }
 

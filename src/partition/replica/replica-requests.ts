@@ -1,7 +1,8 @@
 /** Passes requests to a replica's leader state, if it has one. Hot path: each request (benchmark: compat/bench). */
 import type { NodeId } from '../../base/ids.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import type { Reply } from '../../resp/reply.ts';
-import type { DirectCall, Job, JobCall, Unblocking } from '../evaluate/job.ts';
+import type { DirectCall, Job, Unblocking } from '../evaluate/job.ts';
 import type { RelatedKeys } from '../evaluate/relations/related-keys.ts';
 import type { Leadership } from '../leader/leadership.ts';
 import type { Quiescence } from './quiescence.ts';
@@ -31,7 +32,7 @@ export class ReplicaRequests {
   }
 
   /** See RequestRunner.answerAtOnce. */
-  answerAtOnce(call: JobCall, supporter: NodeId): Reply | undefined {
+  answerAtOnce(call: Call, supporter: NodeId): Reply | undefined {
     this.#quiescence.used();
     const reply = this.#leadership.activeLeaderState()?.requests.answerAtOnce(call, supporter);
     if (reply !== undefined) this.sample.note(call);

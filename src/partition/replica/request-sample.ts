@@ -4,8 +4,8 @@
  */
 import type { Slot } from '../../base/ids.ts';
 import { slotOfKey } from '../../base/slots.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { firstKeyOf } from '../../commands/framework/key-indices.ts';
-import type { JobCall } from '../evaluate/job.ts';
 import { hasSlot, type SlotSpan } from '../records/slot-spans.ts';
 
 /**
@@ -22,7 +22,7 @@ export class RequestSample {
   /** The newest last. */
   readonly #slots: Slot[] = [];
 
-  note(call: JobCall | undefined): void {
+  note(call: Call | undefined): void {
     this.#count++;
     if (--this.#untilSample > 0) return;
     this.#untilSample = GAP;

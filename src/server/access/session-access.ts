@@ -1,6 +1,6 @@
 /** Checks the commands of a connection against the rights of its user, and passes these on with its scripts. */
 import { mustExist } from '../../base/assert.ts';
-import type { Call } from '../../cluster/work.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { encodeSender } from '../../commands/scripts/sender.ts';
 import { withReader } from '../../commands/scripts/read-keys.ts';

@@ -4,7 +4,8 @@
  */
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import type { Platform, TimerHandle } from '../../base/platform.ts';
+import type { Platform } from '../../base/platform.ts';
+import { within } from '../../base/timeouts.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { ClusterReader, type ReadCluster } from './cluster-reader.ts';
@@ -126,14 +127,8 @@ export class BackupJobs {
     if (this.#isClosed) return;
     this.#isClosed = true;
     if (this.#jobs.size === 0) return;
-    let timer: TimerHandle | undefined;
-    await Promise.race([
-      Promise.all([...this.#jobs.values()].map((job) => stop(job, SHUTTING_DOWN))),
-      new Promise<void>((resolve) => {
-        timer = this.#options.platform.timers.after(RELEASE_MS_MAX, resolve);
-      }),
-    ]);
-    timer?.cancel();
+    const stopped = Promise.all([...this.#jobs.values()].map((job) => stop(job, SHUTTING_DOWN)));
+    await within(this.#options.platform.timers, RELEASE_MS_MAX, stopped, null);
   }
 
   #record(report: JobReport): void {

@@ -1,6 +1,7 @@
 /** The registry of this node's client sessions, by id, and the operations on several of them. */
 import type { NodeId } from '../../base/ids.ts';
 import type { Connection } from '../../base/platform.ts';
+import { Waiters } from '../../base/timeouts.ts';
 import { hasHeadroom } from '../access/logins.ts';
 import { recheck } from '../access/session-access.ts';
 import type { Users } from '../access/users.ts';
@@ -16,7 +17,7 @@ export class Clients {
   readonly #server: () => SessionServer;
   /** Sessions whose connection still exists, those that are closing too. */
   readonly #open = new Set<Session>();
-  #onAllGone: (() => void) | null = null;
+  readonly #allGone = new Waiters();
   readonly #node: NodeId;
   #lastId = 0;
 
@@ -119,31 +120,16 @@ export class Clients {
   }
 
   /** Ends all connections: each client may read the replies that are ready, for at most LINGER_MS. */
-  closeAll(): Promise<void> {
+  async closeAll(): Promise<void> {
     const { timers } = this.#server().platform;
     for (const session of [...this.#sessions.values()]) session.shut();
-    return new Promise((resolve) => {
-      const timer = timers.after(LINGER_MS, () => {
-        for (const session of [...this.#open]) session.connection.destroy();
-        resolve();
-      });
-      this.#onAllGone = () => {
-        timer.cancel();
-        resolve();
-      };
-      this.#checkAllGone();
-    });
+    if (this.#open.size > 0) await this.#allGone.wait(timers, LINGER_MS);
+    for (const session of [...this.#open]) session.connection.destroy();
   }
 
   /** The connection of a session is gone; nothing of it is left. */
   gone(session: Session): void {
     this.#open.delete(session);
-    this.#checkAllGone();
-  }
-
-  #checkAllGone(): void {
-    if (this.#open.size > 0 || this.#onAllGone === null) return;
-    this.#onAllGone();
-    this.#onAllGone = null;
+    if (this.#open.size === 0) this.#allGone.wakeAll();
   }
 }

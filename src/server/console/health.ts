@@ -1,4 +1,5 @@
 /** The summary at the top of each view: the checks of `kahuna-cli doctor`. None of its sources needs a majority. */
+import { withPort } from '../../base/host-port.ts';
 import { fieldsOf, itemsOf, textOf } from '../../resp/reply.ts';
 import { diagnose, type Finding, isAvailable, type Row } from '../health/checks.ts';
 import { REPORT_TIMEOUT_MS, type Reports } from '../health/node-reports.ts';
@@ -91,7 +92,7 @@ function consolesOf(nodes: readonly Row[], { answers }: Reports): Health['others
     const report = answers.get(textOf(node.get('name')));
     const host = /^\[?([\w.:-]+?)\]?:\d+$/.exec(textOf(node.get('client')))?.[1];
     if (node.get('self') === 1 || report === undefined || report.adminPort === 0 || host === undefined) return [];
-    const authority = `${host.includes(':') ? `[${host}]` : host}:${report.adminPort}`;
+    const authority = withPort(host, report.adminPort);
     return [{ name: shown(node.get('name')), url: `${report.hasAdminTls ? 'https' : 'http'}://${authority}/` }];
   });
 }

@@ -26,8 +26,3 @@ export function replicaEndpoint(client: AddressedClient, node: NodeDescription):
   const isReachable = !status.isRolePortLocal || isLoopback(main.host);
   return isSameTransport && isReachable ? { host: main.host, port: status.rolePort } : main;
 }
-
-/** The name of an instance in Sentinel's replies and events. */
-export function nameOf({ host, port }: Endpoint): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}

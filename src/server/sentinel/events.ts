@@ -3,13 +3,14 @@
  * which the subscriber reaches the nodes. ioredis, go-redis, Jedis and Lettuce wait for `+switch-master`. node-redis
  * does not subscribe to it, and reacts to `+slave` and `+sdown`.
  */
+import { withPort } from '../../base/host-port.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import { matchesGlob } from '../../resp/glob.ts';
 import { PushReply } from '../../resp/reply.ts';
 import type { AddressedClient } from '../node-address.ts';
 import type { Session } from '../session/session.ts';
-import { mainEndpoint, nameOf, replicaEndpoint } from './endpoints.ts';
+import { mainEndpoint, replicaEndpoint } from './endpoints.ts';
 
 export const SWITCH_CHANNEL = '+switch-master';
 
@@ -36,7 +37,7 @@ export function eventsBetween(before: Published, after: Published, name: string)
     textFor: (client) => {
       if (node.id === master.id) return `master ${name} ${addressOf(client, master)}`;
       const replica = replicaEndpoint(client, node);
-      return `slave ${nameOf(replica)} ${replica.host} ${replica.port} @ ${name} ${addressOf(client, master)}`;
+      return `slave ${withPort(replica.host, replica.port)} ${replica.host} ${replica.port} @ ${name} ${addressOf(client, master)}`;
     },
   });
   const events: SentinelEvent[] = [];

@@ -2,10 +2,11 @@
  * The descriptions of the master, the replicas and the other sentinels, with the fields of Redis Sentinel in its order.
  * Fields about its pings and its configuration have no counterpart, and hold the values of an idle sentinel.
  */
+import { withPort } from '../../base/host-port.ts';
 import type { NodeDescription } from '../../cluster/status.ts';
 import { MapReply } from '../../resp/reply.ts';
 import type { AddressedClient } from '../node-address.ts';
-import { type Endpoint, mainEndpoint, nameOf, replicaEndpoint } from './endpoints.ts';
+import { type Endpoint, mainEndpoint, replicaEndpoint } from './endpoints.ts';
 import { quorumOf } from './master-choice.ts';
 import type { SentinelView } from './sentinel.ts';
 
@@ -52,7 +53,8 @@ export function describeReplicas(
     const endpoint = replicaEndpoint(client, node);
     const isUp = view.healthy.has(node.id);
     const isUnusable = mayCheckRole && endpoint.port === mainEndpoint(client, node).port;
-    return describe(client, view, { name: nameOf(endpoint), node, endpoint, role: 'slave', isUp, isUnusable }, [
+    const name = withPort(endpoint.host, endpoint.port);
+    return describe(client, view, { name, node, endpoint, role: 'slave', isUp, isUnusable }, [
       ...roleFields('slave'),
       ['master-link-down-time', 0],
       ['master-link-status', isUp ? 'ok' : 'err'],

@@ -8,6 +8,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
+import { Waiters } from '../../base/timeouts.ts';
 import { hasMajority, type NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
 import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS } from '../limits.ts';
@@ -50,7 +51,7 @@ export class Sentinel {
   #downSinceMs: ReadonlyMap<NodeId, number> = new Map();
   readonly #silence: SilenceWatch;
   /** Functions that end the waits for a master. */
-  readonly #waiting = new Set<() => void>();
+  readonly #waiting = new Waiters();
 
   constructor(host: SentinelHost) {
     this.#host = host;
@@ -94,7 +95,7 @@ export class Sentinel {
     this.#silence.stop();
     this.#graceTimer?.cancel();
     this.#switches.cancel();
-    for (const end of [...this.#waiting]) end();
+    this.#waiting.wakeAll();
   }
 
   /** A client relies on Sentinel. */
@@ -131,17 +132,9 @@ export class Sentinel {
   }
 
   /** Resolves when there is a master, when none can be expected, or when the time is over. */
-  waitForMaster(timeoutMs: number): Promise<void> {
-    if (this.#state === 'closed' || isSettled(this.view())) return Promise.resolve();
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        this.#waiting.delete(end);
-        resolve();
-      };
-      const timer = this.#host.platform.timers.after(timeoutMs, end);
-      this.#waiting.add(end);
-    });
+  async waitForMaster(timeoutMs: number): Promise<void> {
+    if (this.#state === 'closed' || isSettled(this.view())) return;
+    await this.#waiting.wait(this.#host.platform.timers, timeoutMs);
   }
 
   #announce(): void {
@@ -196,7 +189,7 @@ export class Sentinel {
       this.#published = { master: view.named, nodes, healthy: view.healthy };
       if (before !== null) this.#changed(before, this.#published);
     }
-    if (isSettled(view)) for (const end of [...this.#waiting]) end();
+    if (isSettled(view)) this.#waiting.wakeAll();
   }
 
   /** True if this node is being drained, or the leader is in a more preferred zone. */

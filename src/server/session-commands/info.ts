@@ -1,4 +1,5 @@
 /** INFO: chooses the sections and joins them. */
+import { within } from '../../base/timeouts.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import { VerbatimReply } from '../../resp/reply.ts';
@@ -65,15 +66,7 @@ async function countKeys(
       cluster.calls.keyspaceCounts({ database, deadlineMs, groups: partitions?.map(({ id }) => id) }),
     ),
   );
-  const counts = await new Promise<Awaited<typeof counting>>((resolve, reject) => {
-    const timer = platform.timers.after(KEYSPACE_TIMEOUT_MS, () => {
-      resolve([]);
-    });
-    counting.then((settled) => {
-      timer.cancel();
-      resolve(settled);
-    }, reject);
-  });
+  const counts = await within(platform.timers, KEYSPACE_TIMEOUT_MS, counting, []);
   return counts.map((count) => (count.status === 'fulfilled' ? count.value : NO_KEYS));
 }
 

@@ -1,7 +1,8 @@
 /** The work of a request with KEEPALIVE in the cluster: the same request without the option, and its renewals. */
 import { assert, mustExist } from '../../base/assert.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
-import { type Call, WriteMark } from '../../cluster/work.ts';
+import { WriteMark } from '../../cluster/work.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import {
   extendRequest,
   keyRenewal,

@@ -8,8 +8,9 @@
 import { mustExist } from '../../base/assert.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { PartitionDescription } from '../../cluster/status.ts';
-import type { Call, WatchedKey, Work, WriteMark } from '../../cluster/work.ts';
+import type { Work, WriteMark } from '../../cluster/work.ts';
 import { decodedReply } from '../../cluster/requests/decoded-reply.ts';
+import type { Call, TransactionCalls } from '../../commands/framework/call.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { databaseOfCall } from '../../commands/framework/ephemeral.ts';
 import { guardSpec } from '../../commands/once/once.ts';
@@ -115,11 +116,6 @@ export abstract class ClusterSlot extends ReplySlot implements Work, Admitted {
       else complete(reply);
     };
   }
-}
-
-export interface TransactionCalls {
-  readonly calls: readonly Call[];
-  readonly watched: readonly WatchedKey[];
 }
 
 /** One data command, evaluated at a leader. */

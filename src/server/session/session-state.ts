@@ -3,11 +3,12 @@
  * learn whether it may take the fast path.
  */
 import type { Timestamp } from '../../base/ids.ts';
+import type { WatchedKey } from '../../commands/framework/call.ts';
 import { clientText } from '../../values/locks/client.ts';
 import type { Connection } from '../../base/platform.ts';
 import type { OpenTransaction } from '../../cluster/api.ts';
 import type { PartitionDescription } from '../../cluster/status.ts';
-import { type WatchedKey, type Work, WriteMark } from '../../cluster/work.ts';
+import { type Work, WriteMark } from '../../cluster/work.ts';
 import type { Protocol } from '../../resp/reply.ts';
 import type { User } from '../access/users.ts';
 import type { ServerContext } from '../context.ts';

@@ -12,7 +12,8 @@
  * `#isEnding` comes before it: no more requests, but the replies owed still leave.
  */
 import type { Connection, ConnectionHandler, TimerHandle } from '../../base/platform.ts';
-import type { Call, Work } from '../../cluster/work.ts';
+import type { Work } from '../../cluster/work.ts';
+import type { Call, TransactionCalls } from '../../commands/framework/call.ts';
 import type { Protocol, Reply } from '../../resp/reply.ts';
 import { EPHEMERAL_DATABASE } from '../../values/value.ts';
 import { ProtocolError, RequestReader } from '../../resp/requests.ts';
@@ -26,7 +27,6 @@ import { ClientInput } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { reportFailure, reportProtocolError, reportUnreadOutput } from './disconnect-reports.ts';
 import { ClusterSlot, SideWork, type ReplySlot } from './pending.ts';
-import type { TransactionCalls } from './pending.ts';
 import { PendingCommands } from './pending-commands.ts';
 import { ReplyStream } from './reply-stream.ts';
 import { GATE, SessionState } from './session-state.ts';

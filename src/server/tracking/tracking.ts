@@ -19,6 +19,7 @@
 import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
+import { Waiters } from '../../base/timeouts.ts';
 import type { ChangeListener, Cluster, KeyChange } from '../../cluster/api.ts';
 import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import type { ScriptReads } from '../../commands/framework/publication.ts';
@@ -80,7 +81,7 @@ export class Tracking implements ChangeListener, TickMember {
   /** No client was tracking at the last call of `tick`. */
   #isIdle = false;
   /** Callbacks that end the waits for complete reports. */
-  readonly #awaiting = new Set<() => void>();
+  readonly #awaiting = new Waiters();
   /** Messages that are queued at the end of this tick. */
   readonly #outdated = new Map<TrackingClient, Outdated>();
   /** Messages whose earlier replies have all been written. */
@@ -114,18 +115,9 @@ export class Tracking implements ChangeListener, TickMember {
   // Clients
 
   /** Null if the leaders report all changes from now on; otherwise resolves when they do, or after a time limit. */
-  ready(): Promise<void> | null {
+  ready(): Promise<unknown> | null {
     this.#listen();
-    if (this.#isComplete()) return null;
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        this.#awaiting.delete(end);
-        resolve();
-      };
-      const timer = this.#host.timers.after(COMPLETE_MS, end);
-      this.#awaiting.add(end);
-    });
+    return this.#isComplete() ? null : this.#awaiting.wait(this.#host.timers, COMPLETE_MS);
   }
 
   #listen(): void {
@@ -300,7 +292,7 @@ export class Tracking implements ChangeListener, TickMember {
 
   began(partition: GroupId): void {
     this.#missed(partition);
-    if (this.#awaiting.size > 0 && this.#isComplete()) for (const end of [...this.#awaiting]) end();
+    if (!this.#awaiting.isEmpty && this.#isComplete()) this.#awaiting.wakeAll();
   }
 
   /** If few keys are tracked, they are invalidated one by one, so that clients keep those of other partitions. */

@@ -4,6 +4,7 @@
  */
 import { codeOf } from '../../base/errors.ts';
 import type { Connection, ListenOptions, Network, TimerHandle, Timers } from '../../base/platform.ts';
+import { Waiters } from '../../base/timeouts.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';
@@ -31,7 +32,7 @@ export class TargetLink {
   #abandonCheck: TimerHandle | null = null;
   #sentCount = 0;
   #partialLine = '';
-  #onProgress: (() => void) | null = null;
+  readonly #progress = new Waiters();
 
   /** `close` must follow. */
   constructor(options: LinkOptions) {
@@ -77,7 +78,7 @@ export class TargetLink {
     this.#isClosed = true;
     this.#abandonCheck?.cancel();
     this.#connection?.destroy();
-    this.#onProgress?.();
+    this.#progress.wakeAll();
   }
 
   /** The requests of a closed session are never answered, so the owner of the link may never get to close it. */
@@ -89,12 +90,12 @@ export class TargetLink {
   #adopt(connection: Connection): void {
     connection.attach({
       onData: (chunk) => this.#receive(chunk),
-      onDrain: () => this.#onProgress?.(),
+      onDrain: () => this.#progress.wakeAll(),
       onClose: () => this.close(),
     });
     if (this.#isClosed) connection.destroy();
     else this.#connection = connection;
-    this.#onProgress?.();
+    this.#progress.wakeAll();
   }
 
   #receive(chunk: Buffer): void {
@@ -108,22 +109,13 @@ export class TargetLink {
       this.refusals.push(line === '+OK' ? null : line.slice(1));
     }
     if (this.#partialLine.length > LINE_BYTES_MAX) this.close();
-    else if (lines.length > 0) this.#onProgress?.();
+    else if (lines.length > 0) this.#progress.wakeAll();
   }
 
   async #until(isDone: () => boolean, failure: ErrorReply): Promise<void> {
+    const { timers, timeoutMs } = this.#options;
     while (!isDone()) {
-      if (this.#isClosed || !(await this.#hasProgressInTime())) fail(failure);
+      if (this.#isClosed || !(await this.#progress.wait(timers, timeoutMs))) fail(failure);
     }
-  }
-
-  #hasProgressInTime(): Promise<boolean> {
-    return new Promise((resolve) => {
-      const timer = this.#options.timers.after(this.#options.timeoutMs, () => resolve(false));
-      this.#onProgress = () => {
-        timer.cancel();
-        resolve(true);
-      };
-    });
   }
 }

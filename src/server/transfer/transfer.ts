@@ -6,7 +6,7 @@
  * watched since then. A key is deleted only if the target has acknowledged exactly the value that it still has.
  */
 import { assert, mustExist } from '../../base/assert.ts';
-import type { Call } from '../../cluster/work.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { dataCommandsByName } from '../../commands/index.ts';
 import { hasTlsBetweenNodes } from '../../config/tls-settings.ts';
 import { fail } from '../../resp/errors.ts';

@@ -3,12 +3,13 @@ import { AssertionFailure, mustExist } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import { isPauseDue, sleep } from '../../base/pause.ts';
 import { Args } from '../../commands/framework/args.ts';
+import type { Call, TransactionCalls } from '../../commands/framework/call.ts';
 import { keyNames } from '../../commands/framework/key-indices.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import { NotResident, type View } from '../../commands/framework/view.ts';
 import { type AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { type ChangeNeed, isSuspend, RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
-import { callsOf, type JobCall, type JobTransaction } from '../../partition/evaluate/job.ts';
+import { callsOf } from '../../partition/evaluate/job.ts';
 import { runTransaction } from '../../partition/evaluate/multi-exec.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
@@ -18,8 +19,8 @@ import type { TransactionHost } from '../host.ts';
 import type { TransactionView } from './transaction-view.ts';
 
 export interface Evaluated {
-  readonly call: JobCall | null;
-  readonly transaction: JobTransaction | null;
+  readonly call: Call | null;
+  readonly transaction: TransactionCalls | null;
   /** See Request. */
   readonly isCombined?: boolean;
   /** Of the interactive transaction to which the call belongs. */
@@ -99,7 +100,7 @@ export function isReadOnly(request: Evaluated): boolean {
 }
 
 /** Throws ReplyError if movable keys cannot be found in a malformed request. */
-export function keysOfCall({ command, argv, database }: JobCall): readonly KeyName[] {
+export function keysOfCall({ command, argv, database }: Call): readonly KeyName[] {
   return keyNames(command, argv, database);
 }
 

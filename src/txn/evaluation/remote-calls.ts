@@ -19,13 +19,13 @@ import { assert, mustExist } from '../../base/assert.ts';
 import type { InSteps } from '../../base/in-steps.ts';
 import { encode } from '../../base/schema.ts';
 import { Args } from '../../commands/framework/args.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { keyIndices, keyNames } from '../../commands/framework/key-indices.ts';
 import { isKeyEvent } from '../../commands/framework/publication.ts';
 import type { DataCommand, PerKey } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
 import type { Runnable } from '../../commands/framework/view.ts';
 import { dataCommandsByName } from '../../commands/index.ts';
-import type { JobCall } from '../../partition/evaluate/job.ts';
 import { headOf, isHead } from '../../partition/evaluate/overlay/heads.ts';
 import type { Overlay } from '../../partition/evaluate/overlay/overlay.ts';
 import type { WriteSet, Written } from '../../partition/evaluate/overlay/write-set.ts';
@@ -106,7 +106,7 @@ export class RemoteCalls {
   /** Number of answers that this evaluation has used. */
   position = 0;
   /** The commands of EXEC, and the index of the last one that this evaluation has begun. */
-  #calls: readonly JobCall[] = [];
+  #calls: readonly Call[] = [];
   #current = -1;
 
   constructor(source: FetchedKeys, writes: WriteSet, partitions: Partitions) {
@@ -116,7 +116,7 @@ export class RemoteCalls {
   }
 
   /** Begins an evaluation. `calls` are the commands of EXEC. */
-  begin(calls: readonly JobCall[]): void {
+  begin(calls: readonly Call[]): void {
     this.#calls = calls;
     this.#current = -1;
     this.position = 0;

@@ -7,9 +7,9 @@
  * transaction runs: that changes the record, but breaks no fence.
  */
 import type { Logger } from '../../base/log.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import { keyNamesIfValid } from '../../commands/framework/key-indices.ts';
 import { dataCommandsByName } from '../../commands/index.ts';
-import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { KeyName } from '../../partition/records/transaction-parts.ts';
 import { conflict } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
@@ -22,7 +22,7 @@ const UNCHECKED = conflict('the holders of a fenced lock have changed; nothing w
 
 export class Fences {
   /** By their words. Each token counts, because several may hold a shared lock or a semaphore. */
-  readonly #calls = new Map<string, JobCall>();
+  readonly #calls = new Map<string, Call>();
   /** The records of the fenced locks, and the keys of the same names. */
   readonly #fenced = new KeySet([]);
   /** Locks and keys that a command other than KAHUNA.FENCE has named. */

@@ -26,11 +26,11 @@
 import { msOfTimestamp } from '../../base/hlc.ts';
 import type { Timestamp } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
+import type { Call } from '../../commands/framework/call.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
 import type { NotResident } from '../../commands/framework/view.ts';
 import { AbsentKeys } from '../../commands/locks/absent-keys.ts';
 import { RequestAborted } from '../../partition/evaluate/evaluation-interrupts.ts';
-import type { JobCall } from '../../partition/evaluate/job.ts';
 import type { ObjectAt } from '../../partition/records/past/as-of-codec.ts';
 import type { KeyCheck, KeyName, KeyWrite } from '../../partition/records/transaction-parts.ts';
 import { steady } from '../../partition/wall-time.ts';
@@ -130,7 +130,7 @@ export class InteractiveTransaction {
   }
 
   /** Runs one command. An error undoes this command alone; CONFLICT and any error of a fence end the transaction. */
-  async run(call: JobCall, protocol: Protocol): Promise<Reply> {
+  async run(call: Call, protocol: Protocol): Promise<Reply> {
     // Never fall back to running the command outside the transaction: the client may not have noticed that it is over.
     if (this.#failure !== null) {
       return new ErrorReply(`${this.#failure.text} (KAHUNA.TX ROLLBACK frees the connection)`);
@@ -151,7 +151,7 @@ export class InteractiveTransaction {
     }
   }
 
-  async #run(call: JobCall, protocol: Protocol): Promise<Reply> {
+  async #run(call: Call, protocol: Protocol): Promise<Reply> {
     if (this.#options.isReadOnly && this.#options.timestamp !== 0) {
       try {
         return await this.#runAtTimestamp(call, protocol);
@@ -191,7 +191,7 @@ export class InteractiveTransaction {
   }
 
   /** Fetches what the command lacks. Throws ReplyError if the transaction cannot continue. */
-  async #supply(call: JobCall, need: NotResident, compares: boolean): Promise<void> {
+  async #supply(call: Call, need: NotResident, compares: boolean): Promise<void> {
     const { source } = this.#view;
     this.#mustBeOpen();
     this.#startStep();
@@ -221,7 +221,7 @@ export class InteractiveTransaction {
       fail(tooLarge(readBytesMax));
   }
 
-  #runAtTimestamp(call: JobCall, protocol: Protocol): Promise<Reply> {
+  #runAtTimestamp(call: Call, protocol: Protocol): Promise<Reply> {
     this.#startStep();
     const { deadlineMs, sessionMark: mark } = this.#attempt;
     const request = { call, transaction: null, protocol, isNoTouch: false, deadlineMs, mark };

@@ -16,11 +16,11 @@ const talking = {
 
 export const PUBSUB_BUGS: readonly PlantedBug[] = [
   {
-    name: 'nobody hears what the clients of one node do to keys',
+    name: 'the clients of one node do not hear what happens to keys',
     plant: () =>
-      method(EventDemand.prototype, 'takesEvents', (takesEvents) => {
+      method(EventDemand.prototype, 'bitsOf', (bitsOf) => {
         return function (this: EventDemand, node) {
-          return node !== 2 && takesEvents.call(this, node);
+          return node === 2 ? 0 : bitsOf.call(this, node);
         };
       }),
     options: aimed(talking),

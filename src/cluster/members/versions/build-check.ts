@@ -10,6 +10,7 @@ import { messageOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/log.ts';
 import { sleep } from '../../../base/pause.ts';
 import type { Connection, Platform } from '../../../base/platform.ts';
+import { within } from '../../../base/timeouts.ts';
 import { Channel } from '../../../transport/channel.ts';
 import { type Purpose, PURPOSES } from '../../../transport/handshake.ts';
 import { CLOSE_GRACE_MS } from '../../../transport/limits.ts';
@@ -85,15 +86,10 @@ function othersOf({ nodes, self }: Topology): readonly TopologyNode[] {
 /** Asks all other members at once. An answer is null if the question fails, or takes too long. */
 export function askOthers<T>(check: BuildCheck, ask: (node: TopologyNode) => Promise<T>): Promise<(T | null)[]> {
   const answerOf = (node: TopologyNode): Promise<T | null> =>
-    new Promise((resolve) => {
-      const timer = check.platform.timers.after(ANSWER_MS, () => resolve(null));
-      void ask(node)
-        .then(resolve, (error: unknown) => {
-          if (error instanceof AssertionFailure) throw error;
-          check.log.debug('a member has not answered', { node: node.id, error: messageOf(error) });
-          resolve(null);
-        })
-        .finally(() => timer.cancel());
+    within(check.platform.timers, ANSWER_MS, ask(node), null).catch((error: unknown) => {
+      if (error instanceof AssertionFailure) throw error;
+      check.log.debug('a member has not answered', { node: node.id, error: messageOf(error) });
+      return null;
     });
   return Promise.all(
     othersOf(check.topology).map(async (node) => {

@@ -12,8 +12,9 @@ import { mustExist } from '../../../base/assert.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import { decode } from '../../../base/schema.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { acceptsArguments, type DataCommand } from '../../../commands/framework/spec.ts';
-import type { Job, JobCall } from '../../../partition/evaluate/job.ts';
+import type { Job } from '../../../partition/evaluate/job.ts';
 import { transactionName } from '../../../partition/records/key-locks.ts';
 import { FORWARD_REQUEST, type ForwardRequest } from '../../../partition/records/transaction-messages.ts';
 import type { Replica } from '../../../partition/replica/replica.ts';
@@ -97,7 +98,7 @@ export class ForwardedTransactions {
 
   /** Null if this build cannot run the commands. */
   #callsOf({ isExec, calls: sent, watched }: ForwardRequest): Calls | null {
-    const calls: JobCall[] = [];
+    const calls: Call[] = [];
     for (const { name, argv, database } of sent) {
       const command = this.#host.commands.get(name);
       if (command === undefined || !acceptsArguments(command, argv)) return null;

@@ -3,8 +3,8 @@ import { assert } from '../../../base/assert.ts';
 import type { GroupId } from '../../../base/ids.ts';
 import type { Clock } from '../../../base/platform.ts';
 import { encode } from '../../../base/schema.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
-import type { JobCall } from '../../../partition/evaluate/job.ts';
 import { type Step, stepCall } from '../../../partition/evaluate/steps/transaction-steps.ts';
 import { EncodedReply, type Reply } from '../../../resp/reply.ts';
 import type { Leaders, PartitionStep, Request, StepOptions } from '../../../txn/host.ts';
@@ -47,7 +47,7 @@ export class LeaderSteps implements Leaders {
     };
   }
 
-  runIn(group: GroupId, calls: readonly JobCall[], { protocol, isNoTouch, mark }: Request): Promise<Reply> {
+  runIn(group: GroupId, calls: readonly Call[], { protocol, isNoTouch, mark }: Request): Promise<Reply> {
     const own = this.newMark();
     own.client = mark.client;
     const [call = null] = calls;

@@ -7,6 +7,7 @@
  */
 import type { Timestamp } from '../../../base/ids.ts';
 import type { Random } from '../../../base/platform.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import type { EncodingLimits } from '../../../commands/framework/encoding-limits.ts';
 import type { Features } from '../../../commands/framework/features.ts';
 import { KEY_EVENTS } from '../../../commands/framework/key-events.ts';
@@ -17,7 +18,6 @@ import { LargeCollection } from '../../../values/collections/large.ts';
 import { hasTokens } from '../../../values/lock-marks.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
-import type { JobCall } from '../job.ts';
 import type { KeySource } from './key-source.ts';
 import { Snapshot } from './snapshot.ts';
 
@@ -49,7 +49,7 @@ export class CopiedKeys extends Snapshot implements KeySource {
    * `view` has begun an evaluation. Its methods may throw, as in any other. The elements of a collection that the
    * command only replaces are not copied.
    */
-  constructor(view: View, { command, argv, database }: JobCall) {
+  constructor(view: View, { command, argv, database }: Call) {
     super(view);
     this.random = view.random;
     this.readBytesMax = view.readBytesMax;

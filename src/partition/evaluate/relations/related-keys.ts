@@ -10,12 +10,13 @@
  */
 import { SLOT_COUNT } from '../../../base/ids.ts';
 import { slotOfKey } from '../../../base/slots.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { keyIndicesIfValid } from '../../../commands/framework/key-indices.ts';
 import type { DataCommand } from '../../../commands/framework/spec.ts';
 import { isFloorName } from '../../../values/locks/floors.ts';
 import { LOCK_NAMESPACE, type Namespace, ONCE_NAMESPACE, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import { hasSlot, type SlotSpan } from '../../records/slot-spans.ts';
-import type { Job, JobCall } from '../job.ts';
+import type { Job } from '../job.ts';
 import { commonPrefix, stemOf } from './key-prefixes.ts';
 
 /** Further stems are recorded under the empty prefix. */
@@ -58,7 +59,7 @@ export class RelatedKeys {
     this.#previousKey = null;
   }
 
-  beginCall(call: JobCall): void {
+  beginCall(call: Call): void {
     this.begin(relatesKeys(call.command));
     this.#noteDeclared(call, DECLARED_KEYS_MAX);
   }
@@ -74,7 +75,7 @@ export class RelatedKeys {
   }
 
   /** A script or a pop is routed by all the keys that it names, but may look up only some. Returns their number. */
-  #noteDeclared({ command, argv, database }: JobCall, countMax: number): number {
+  #noteDeclared({ command, argv, database }: Call, countMax: number): number {
     const { keys, keysOf, flags } = command;
     if (keysOf === null && (keys.first === keys.last || !flags.includes('blocking'))) return 0;
     const indices = keyIndicesIfValid(command, argv);

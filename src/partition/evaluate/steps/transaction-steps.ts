@@ -6,6 +6,7 @@ import { assert, mustExist } from '../../../base/assert.ts';
 import type { InSteps } from '../../../base/in-steps.ts';
 import { KahunaError } from '../../../base/errors.ts';
 import { decode, type Schema } from '../../../base/schema.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { defineCommand } from '../../../commands/framework/define.ts';
 import { leaseTimeOf } from '../../../commands/framework/lookup.ts';
 import type { CommandFlag, DataCommand } from '../../../commands/framework/spec.ts';
@@ -22,7 +23,6 @@ import { type PartitionWideChange, partitionWideChangeOf } from '../../records/o
 import type { Fetched } from '../../records/transaction-messages.ts';
 import type { ElementChanges, FetchedObject, KeyName, KeyWrite } from '../../records/transaction-parts.ts';
 import { EvaluationView } from '../evaluation-view.ts';
-import type { JobCall } from '../job.ts';
 import { applyFlushes } from '../partition-wide/flushes.ts';
 
 /** An internal command whose only argument is a request of type T. */
@@ -32,7 +32,7 @@ export interface Step<T> extends DataCommand {
 
 const STEP_NAME = Buffer.from('%');
 
-export function stepCall(command: DataCommand, payload: Buffer): JobCall {
+export function stepCall(command: DataCommand, payload: Buffer): Call {
   return { command, argv: [STEP_NAME, payload], database: 0 };
 }
 

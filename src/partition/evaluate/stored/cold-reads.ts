@@ -6,6 +6,7 @@
  */
 import { latin1Of } from '../../../base/latin1.ts';
 import { slotOfKey } from '../../../base/slots.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { keyIndicesIfValid, keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { encodeElementKey, encodeRecordKey } from '../../../storage/data/keys.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
@@ -14,7 +15,7 @@ import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { BeforeRead } from '../../records/record-reader.ts';
 import type { KeyName } from '../../records/transaction-parts.ts';
 import { Suspend } from '../evaluation-interrupts.ts';
-import { callsOf, type Job, type JobCall } from '../job.ts';
+import { callsOf, type Job } from '../job.ts';
 import type { ChangedState } from '../key-changes.ts';
 import type { Prefetcher } from '../../../storage/data/prefetcher.ts';
 import type { Slot } from '../../../base/ids.ts';
@@ -30,7 +31,7 @@ const ROUNDS_MAX = 8;
 /** The share of its remaining time that a job may prefetch. A transaction locks, prepares and commits by one deadline. */
 const TIME_SHARE = 1 / 4;
 
-type Request = Job | JobCall;
+type Request = Job | Call;
 /** Null stands for a name that needs no read. It counts towards a portion, because it has taken time. */
 type RecordKeys = Iterable<Uint8Array | null>;
 
@@ -178,7 +179,7 @@ function isWritingStep(request: Request): boolean {
   return 'call' in request && request.isStep && request.mayWrite;
 }
 
-function callsIn(request: Request): readonly JobCall[] {
+function callsIn(request: Request): readonly Call[] {
   return 'call' in request ? callsOf(request) : [request];
 }
 

@@ -12,6 +12,7 @@
  */
 import { msOfTimestamp } from '../../../base/hlc.ts';
 import { latin1Of } from '../../../base/latin1.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { KEY_EVENTS, type KeyEvent } from '../../../commands/framework/key-events.ts';
 import { firstKeyOf } from '../../../commands/framework/key-indices.ts';
 import { keyAcquiredAtMs } from '../../../commands/locks/holders.ts';
@@ -22,7 +23,6 @@ import { Lock } from '../../../values/locks/lock.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, LOCK_NAMESPACE, type Value } from '../../../values/value.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
-import type { JobCall } from '../../evaluate/job.ts';
 import type { UndoRecord } from '../../evaluate/undo-log.ts';
 import type { LeaderHost } from '../leader-host.ts';
 
@@ -56,7 +56,7 @@ export class LockObserver {
   }
 
   /** The write has changed nothing, and answered nil or 0. */
-  sawNoChange({ command, argv, database }: JobCall): void {
+  sawNoChange({ command, argv, database }: Call): void {
     if (command.script === null && command.libraryLockUse !== 'acquire') return;
     const view = this.#view;
     const name = view.ephemeral === undefined ? firstKeyOf(command, argv) : undefined;

@@ -20,10 +20,10 @@ import type { NodeId } from '../../../base/ids.ts';
 import { latin1Of } from '../../../base/latin1.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { Clock } from '../../../base/platform.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { firstKeyOf } from '../../../commands/framework/key-indices.ts';
 import type { Namespace, Value } from '../../../values/value.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
-import type { JobCall } from '../../evaluate/job.ts';
 import type { KeyspaceStats } from '../../evaluate/keyspace-stats.ts';
 
 export const SUSPECTS_MAX = 1_000;
@@ -100,7 +100,7 @@ export class RedlockDetector {
   }
 
   /** A write that has come through `node` has changed nothing, and answered nil or 0. */
-  sawNoChange({ command, argv }: JobCall, node: NodeId, keys: HeldKeys, namespace: Namespace): void {
+  sawNoChange({ command, argv }: Call, node: NodeId, keys: HeldKeys, namespace: Namespace): void {
     if (command.script === null && command.worksOn !== 'strings') return;
     const keyBytes = firstKeyOf(command, argv);
     if (keyBytes === undefined || keyBytes.length > KEY_BYTES_MAX) return;

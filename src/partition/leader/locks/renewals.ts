@@ -7,6 +7,7 @@
  * its repetition. A rival that is taken for a renewal gains nothing, because its clock stops only at its own arrival.
  */
 import { decode } from '../../../base/schema.ts';
+import type { Call } from '../../../commands/framework/call.ts';
 import { keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { isByHolder } from '../../../commands/locks/keepalive.ts';
 import { isLockKey, lockKeysOf } from '../../../commands/locks/lock-keys.ts';
@@ -18,7 +19,7 @@ import { LOCK_NAMESPACE } from '../../../values/value.ts';
 import { ReplicaDamaged } from '../../damage.ts';
 import { type Need, WrongPartition } from '../../evaluate/evaluation-interrupts.ts';
 import type { EvaluationView } from '../../evaluate/evaluation-view.ts';
-import { callsOf, type Job, type JobCall } from '../../evaluate/job.ts';
+import { callsOf, type Job } from '../../evaluate/job.ts';
 import { commitSpec, prepareSpec } from '../../evaluate/steps/participant.ts';
 import { lockSpec, noticeSpec } from '../../evaluate/steps/participant-reads.ts';
 import { mustBeReadable, type Step } from '../../evaluate/steps/transaction-steps.ts';
@@ -152,7 +153,7 @@ function mayRenew(job: Job): boolean {
   return job.mayTakeLock(false) && job.origin !== 'node';
 }
 
-function isScript({ command }: JobCall): boolean {
+function isScript({ command }: Call): boolean {
   return command.script !== null;
 }
 

@@ -1,12 +1,13 @@
 /** KAHUNA.ONCE outside MULTI. The dispatcher has admitted the request; ../multi.ts runs the other form. */
 import { mustExist } from '../../../base/assert.ts';
+import type { TransactionCalls } from '../../../commands/framework/call.ts';
 import { after, block, integer, many, optional, text } from '../../../commands/framework/grammar.ts';
 import { commitSpec, guardSpec, outcomeSpec } from '../../../commands/once/once.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';
 import { callOf } from '../../access/session-access.ts';
 import { isInteractiveCommit, readOnce, recordCall } from '../../once.ts';
 import { ensureScript, lacksScript, scriptRefusal } from '../../scripts/script-bodies.ts';
-import { RewrittenWork, type TransactionCalls } from '../../session/pending.ts';
+import { RewrittenWork } from '../../session/pending.ts';
 import type { OnceId } from '../../session/queued-transaction.ts';
 import { sessionCommand } from '../../session/session-command.ts';
 import { ANSWERED_LATER } from '../../session/session-reply.ts';
