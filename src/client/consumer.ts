@@ -81,9 +81,9 @@ export async function consume<Event>(
     for (let failureCount = 0, hasBegun = false, size = count; ;) {
       const stored = await reader.read((redis) => redis.get(positionKey));
       if (stored === null && hasBegun) throw new Error(`The position in ${positionKey} was deleted`);
-      hasBegun = stored !== null;
       const batch = await source(reader, stored ?? after?.toString() ?? null, size);
       const isDone = batch.position === stored || (await commit(route, { ...batch, stored, size }, handle, options));
+      hasBegun = stored !== null || isDone;
       // A batch may be too long for the timeout of a transaction, or for a contended key.
       size = isDone ? Math.min(count, size + 1) : Math.ceil(size / 2);
       failureCount = isDone ? 0 : failureCount + 1;

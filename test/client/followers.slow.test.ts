@@ -1,5 +1,7 @@
 /** Mirrors and consumers, with a real node of several partitions. A relay between them loses replies. */
 import assert from 'node:assert/strict';
+import { mock } from 'node:test';
+import { Redis } from 'ioredis';
 import { PATIENT_SETTINGS } from '../../compat/harness/kahuna.ts';
 import { until, useServers } from './servers.ts';
 
@@ -102,6 +104,18 @@ describe('client', () => {
           run((n) => n === '7' && redis.del('position')),
           /was deleted/,
         );
+      });
+
+      it('does not start over if its first position is deleted at once', async () => {
+        const { redis, run } = await prepare('first');
+        const { get } = Redis.prototype;
+        const deleting = mock.method(Redis.prototype, 'get', async function (this: Redis, key: string) {
+          await redis.del('position');
+          return get.call(this, key);
+        });
+        const seen = [];
+        const running = run((n) => assert.equal(seen.push(n), Number(n) + 1, 'an event is repeated'));
+        await assert.rejects(running, /was deleted/).finally(() => deleting.mock.restore());
       });
     });
   }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { ChangeListener, FeedPage, KeyChange } from '../../src/cluster/api.ts';
 import { ClusterChangeFeed } from '../../src/cluster/changes/change-feed.ts';
+import { ChangeValues } from '../../src/cluster/changes/change-values.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 const GROUPS = [1, 2];
@@ -15,6 +16,8 @@ class World {
   closes = 0;
   closeMs = 0;
   searches = 0;
+  /** A prepared transaction keeps the partitions from being closed any further. */
+  preparedFloor = Infinity;
   readonly feed = new ClusterChangeFeed({
     clock: this.time,
     timers: this.time,
@@ -32,7 +35,7 @@ class World {
       close: async () => {
         this.closes++;
         if (this.closeMs > 0) await new Promise<void>((resolve) => void this.time.after(this.closeMs, resolve));
-        return this.#last;
+        return Math.min(this.#last, this.preparedFloor);
       },
       revisions: () => Promise.resolve([]),
       changes: (group, { after, upTo }) => {
@@ -95,6 +98,14 @@ describe('a watcher', () => {
     assert.ok(world.time.monotonicMs() - startMs < 11 * world.closeMs);
   });
 
+  it('gets no revision beyond a prepared transaction, although another watcher began there', async () => {
+    const world = new World();
+    for (let i = 0; i < 9; i++) world.change('a');
+    world.preparedFloor = 5;
+    assert.equal((await world.read(10, 'a')).upTo, 10);
+    assert.equal((await world.read(1, 'a')).upTo, 5);
+  });
+
   it('gets changes in small pages without asking the partitions for each', async () => {
     const world = new World();
     const first = await world.read(null, 'a');
@@ -108,5 +119,19 @@ describe('a watcher', () => {
       assert.ok(world.closes <= 2 * GROUPS.length, String(world.closes));
     }
     assert.ok(world.searches <= GROUPS.length, String(world.searches));
+  });
+});
+
+describe('the values of a page', () => {
+  it('end with the transaction that passes the limit, wherever the answers of the partitions end', async () => {
+    const value = 'x'.repeat(2 * 1024 * 1024);
+    const values = new ChangeValues({
+      topology: { groups: [1], groupOf: () => 1 },
+      calls: { revisions: async (_group, { names }) => names.slice(0, 2).map(() => value) },
+    });
+    // One key, and then two keys in each transaction.
+    const timestamps = Array.from({ length: 101 }, (_, i) => 1 + Math.ceil(i / 2));
+    const changes = timestamps.map((timestamp, i) => ({ kind: 'set', database: 0, key: `k${i}`, type: 1, timestamp }));
+    assert.equal((await values.of(changes)).length, 11);
   });
 });

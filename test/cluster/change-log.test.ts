@@ -74,6 +74,16 @@ describe('the log of changes', () => {
     assert.deepEqual([log.floor, world.after(60)], [60, []]);
   });
 
+  it('keeps both swaps of a database within one transaction', async () => {
+    const world = new World();
+    world.log.changed(
+      1,
+      [1, 2].map((other) => ({ kind: 'swapped', database: 0, other, timestamp: 10 })),
+    );
+    assert.ok(await world.round([20, 20]));
+    assert.deepEqual(world.after(0), ['10 swapped', '10 swapped']);
+  });
+
   it('closes nothing in a round during which something was lost', async () => {
     const world = new World();
     world.log.changed(1, [set(10, 'a')]);

@@ -1,6 +1,6 @@
 /** The search for old changes. The test plays a partition whose only key has a version at each timestamp up to `last`. */
 import assert from 'node:assert/strict';
-import { PastSearch } from '../../src/cluster/changes/past-search.ts';
+import { PastSearch, SEARCHES_MAX } from '../../src/cluster/changes/past-search.ts';
 import { TOO_MANY_VERSIONS } from '../../src/partition/records/past/past-changes.ts';
 import { fail } from '../../src/resp/errors.ts';
 
@@ -43,5 +43,36 @@ describe('a search behind a busy key', () => {
   it('does not end between a flush and the writes of its transaction', async () => {
     const found = await searchIn({ flushes: [19_999] }).search.find({ ...WATCHED, after: 0, upTo: 30_000 });
     assert.equal(found.upTo, 19_998);
+  });
+});
+
+describe('the searches of many watchers', () => {
+  const searched = (i, upTo = 10) => ({ database: 0, filter: { isPrefix: false, text: `k${i}` }, after: 0, upTo });
+  const each = (count, ask) => Array.from({ length: count }, (_, i) => ask(i));
+
+  it('run once each, although the requests are repeated while they wait and afterwards', async () => {
+    const { work, search } = searchIn();
+    const ask = () => each(50, (i) => search.find(searched(i)));
+    await Promise.all([...ask(), ...ask()]);
+    await Promise.all(ask());
+    assert.equal(work.readCount, 50 * 10);
+  });
+
+  it('are refused while too many wait', async () => {
+    const { search } = searchIn();
+    const waiting = each(SEARCHES_MAX, (i) => search.find(searched(i)));
+    await assert.rejects(search.find(searched('more')), ({ reply }) => reply.text.startsWith('TRYAGAIN'));
+    await Promise.all(waiting);
+    assert.equal((await search.find(searched('more'))).upTo, 10);
+  });
+
+  it('keep only the latest of many large results', async () => {
+    const { search } = searchIn();
+    await Promise.all(each(12, (i) => search.find(searched(i, 20_000))));
+    const isKept = each(12, (i) => search.found(searched(i), 0) !== null);
+    assert.deepEqual(
+      isKept,
+      each(12, (i) => i >= 4),
+    );
   });
 });

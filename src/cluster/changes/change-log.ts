@@ -66,11 +66,14 @@ export class ChangeLog implements ChangeListener {
   #latest: Timestamp = 0;
   readonly #waiting = new Set<Waiting>();
 
-  /** The changes after `floor` are wanted, if the leaders still have them. */
+  /**
+   * The changes after `floor` are wanted, if the leaders still have them. It is not closed yet: it may be the revision
+   * of a write, while a prepared transaction can still commit below it.
+   */
   constructor(host: ChangeLogHost, floor: Timestamp) {
     this.#host = host;
     this.#floor = floor;
-    this.#closed = floor;
+    this.#latest = floor;
   }
 
   /** The changes after this timestamp are here. */
@@ -83,7 +86,7 @@ export class ChangeLog implements ChangeListener {
     return this.#closed;
   }
 
-  /** The highest timestamp that has been reported or closed. */
+  /** The highest timestamp that is known to be over. */
   get latest(): Timestamp {
     return Math.max(this.#latest, this.#closed);
   }
@@ -131,14 +134,14 @@ export class ChangeLog implements ChangeListener {
   // ChangeListener
 
   known(): Timestamp {
-    return this.#closed;
+    return Math.max(this.#closed, this.#floor);
   }
 
   changed(partition: GroupId, changes: readonly KeyChange[]): void {
     const pending = this.#pending.getOrInsert(partition, []);
     for (const change of changes) {
       // Reported again.
-      if (change.timestamp <= this.#closed) continue;
+      if (change.timestamp <= this.known()) continue;
       pending.push(change);
       this.#latest = Math.max(this.#latest, change.timestamp);
       this.#pendingBytes += bytesOfChange(change);
@@ -273,15 +276,17 @@ export function inOrder(changes: readonly KeyChange[]): readonly KeyChange[] {
     while (sorted[end]?.timestamp === timestamp) end++;
     if (end === start + 1) kept.push(sorted[start] as KeyChange);
     else {
-      const byName = new Map<string, KeyChange>();
-      for (const change of sorted.slice(start, end)) {
-        const name =
-          'key' in change ? `${change.database} ${change.key}` : `${change.kind} ${change.database ?? 'all'}`;
-        byName.set(name, change);
-      }
+      const byName = new Map(sorted.slice(start, end).map((change) => [nameOf(change), change]));
       for (const [, change] of [...byName].sort(([a], [b]) => (a < b ? -1 : 1))) kept.push(change);
     }
     start = end;
   }
   return kept;
+}
+
+function nameOf(change: KeyChange): string {
+  if ('key' in change) return `${change.database} ${change.key}`;
+  return change.kind === 'swapped'
+    ? `swapped ${change.database} ${change.other}`
+    : `flushed ${change.database ?? 'all'}`;
 }

@@ -54,9 +54,10 @@ export class ChangeValues {
 async function valuesOf(host: ChangeValuesHost, changes: readonly KeyChange[]): Values {
   const values: (string | null)[] = [];
   for (let bytes = 0; values.length < changes.length;) {
-    const [last, next] = [changes[values.length - 1], changes[values.length]];
-    if (bytes > VALUE_BYTES_MAX && next?.timestamp !== last?.timestamp) break;
-    const wanted = changes.slice(values.length, values.length + NAMES_MAX);
+    const next = changes.slice(values.length, values.length + NAMES_MAX);
+    const revision = changes[values.length - 1]?.timestamp;
+    const wanted = bytes > VALUE_BYTES_MAX ? next.filter(({ timestamp }) => timestamp === revision) : next;
+    if (wanted.length === 0) break;
     const found = await withTopologyRetry(host.topology, () => someValues(host, wanted));
     for (const value of found) {
       values.push(value);

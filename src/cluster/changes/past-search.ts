@@ -8,12 +8,14 @@
  * time. After a search that had to end early, the next one covers at most twice as much time, so that the work of
  * catching up is in proportion to the changes.
  *
- * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time.
+ * Bounds: the oldest CHANGES_MAX changes per search; SEARCHES_MAX searches, of which one runs at a time; about
+ * KEPT_CHANGES_MAX changes in their results.
  */
 import { rethrowIfBug } from '../../base/assert.ts';
 import type { GroupId, Timestamp } from '../../base/ids.ts';
 import { slotOfKey, slotOfPrefix } from '../../base/slots.ts';
 import { type ChangesPage, type KeyFilter, TOO_MANY_VERSIONS } from '../../partition/records/past/past-changes.ts';
+import { fail, tryAgain } from '../../resp/errors.ts';
 import { ErrorReply, ReplyError } from '../../resp/reply.ts';
 import type { KeyChange } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';
@@ -30,7 +32,9 @@ const CHANGES_MAX = 20_000;
 const ADDED_MAX = 4_000;
 /** Changes of one transaction stay together, up to this number. */
 const TRANSACTION_CHANGES_MAX = 200_000;
-const SEARCHES_MAX = 8;
+/** After a split or merge, all watchers of a node may search at once. */
+export const SEARCHES_MAX = 1_000;
+const KEPT_CHANGES_MAX = 8 * CHANGES_MAX;
 
 export interface PastSearchHost {
   readonly topology: Pick<LiveTopology, 'groups' | 'groupOfSlot'>;
@@ -65,7 +69,7 @@ interface Search {
 export class PastSearch {
   readonly #host: PastSearchHost;
   /** The most recently used search comes last. */
-  #searches: readonly Search[] = [];
+  readonly #searches = new Set<Search>();
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(host: PastSearchHost) {
@@ -73,14 +77,14 @@ export class PastSearch {
   }
 
   /** Joins the search that has the changes after `searched.after`, or begins one. Rejects with ReplyError. */
-  find(searched: Searched): Promise<Found> {
+  async find(searched: Searched): Promise<Found> {
     const { after } = searched;
     const name = nameOf(searched);
     const isFitting = (search: Search): boolean =>
       search.name === name && (search.found === null ? search.after === after : has(search.found, after));
-    const present = this.#searches.find(isFitting);
-    const search = present ?? this.#begin(name, searched);
-    this.#searches = [...this.#searches.filter((other) => other !== search), search].slice(-SEARCHES_MAX);
+    const search = this.#searches.values().find(isFitting) ?? this.#begin(name, searched);
+    this.#searches.delete(search);
+    this.#searches.add(search);
     return search.done;
   }
 
@@ -89,11 +93,13 @@ export class PastSearch {
     const name = nameOf(wanted);
     const isFitting = ({ name: other, found }: Search): boolean =>
       other === name && found !== null && has(found, after);
-    return this.#searches.find(isFitting)?.found ?? null;
+    return this.#searches.values().find(isFitting)?.found ?? null;
   }
 
   #begin(name: string, searched: Searched): Search {
     const before = this.found(searched, searched.after - 1);
+    this.#makeRoom(0);
+    if (this.#searches.size === SEARCHES_MAX) fail(tryAgain('too many watchers are searching the history'));
     const isBusy = before?.isShortened === true && before.changes.length > 0;
     const spanMax = isBusy ? 2 * (before.upTo - before.after) : Number.POSITIVE_INFINITY;
     // While this search was queued, another may have found the same changes.
@@ -101,19 +107,31 @@ export class PastSearch {
     const search: Search = { name, after: searched.after, found: null, done };
     this.#last = done.then(
       (found) => {
+        this.#makeRoom(found.changes.length);
         search.found = found;
       },
       (error: unknown) => {
         // The caller gets the error through `done`.
-        this.#searches = this.#searches.filter((other) => other !== search);
+        this.#searches.delete(search);
         rethrowIfBug(error);
       },
     );
     return search;
   }
 
+  /** Forgets the least recently used results. A search that waits must stay, or a repeated request would queue it again. */
+  #makeRoom(addedCount: number): void {
+    let count = this.#searches.values().reduce((sum, { found }) => sum + (found?.changes.length ?? 0), addedCount);
+    for (const search of this.#searches) {
+      if (count <= KEPT_CHANGES_MAX && this.#searches.size < SEARCHES_MAX) return;
+      if (search.found === null) continue;
+      count -= search.found.changes.length;
+      this.#searches.delete(search);
+    }
+  }
+
   clear(): void {
-    this.#searches = [];
+    this.#searches.clear();
   }
 
   async #search(searched: Searched, spanMax: number): Promise<Found> {
