@@ -57,7 +57,7 @@ export interface NodeOptions extends StoreOptions, ScriptingOptions {
   /** See ServerOptions. */
   readonly rereadSettings?: ServerOptions['rereadSettings'];
   /** Absent = only `maxmemory` limits the values in memory. */
-  readonly memoryCeiling?: Pick<MemoryCeiling, 'govern'>;
+  readonly memoryCeiling?: Pick<MemoryCeiling, 'govern' | 'highestBytes'>;
   /** The addresses on which the node accepts other nodes; absent = its host as it is written. */
   readonly findOwnAddresses?: (name: OwnName) => Promise<readonly string[]>;
   readonly onShutdown: (request: ShutdownRequest) => void;
@@ -230,6 +230,7 @@ function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCei
     if (budget.isExceeded) engine.wakeAt(0);
   };
   settings.onChange('maxmemory', apply);
+  budget.requestBytesMax = memoryCeiling?.highestBytes ?? Number.POSITIVE_INFINITY;
   memoryCeiling?.govern({
     usedBytes: () => budget.usedBytes,
     limit: (bytes, overfullBytes) => {

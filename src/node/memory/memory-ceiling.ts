@@ -42,13 +42,14 @@ export interface ResidentValues {
 }
 
 export class MemoryCeiling {
+  /** The most memory that values can take. */
+  readonly highestBytes: number;
   readonly #settings: Settings;
   readonly #log: Logger;
   readonly #limits: MemoryLimits;
   /** What may survive a full collection. */
   readonly #headroomBytes: number;
   readonly #isHeapTighter: boolean;
-  readonly #highestBytes: number;
   #bytes: number;
   #values: ResidentValues | null = null;
   #hasWarnedOfHeap = false;
@@ -61,8 +62,8 @@ export class MemoryCeiling {
     const inMachine = MACHINE_SHARE * (limits.machineBytes - OUTSIDE_HEAP_BYTES);
     this.#headroomBytes = Math.max(BESIDE_VALUES_BYTES, Math.min(inHeap, inMachine));
     this.#isHeapTighter = inHeap < inMachine;
-    this.#highestBytes = Math.max(CEILING_BYTES_MIN, Math.floor(this.#headroomBytes - BESIDE_VALUES_BYTES));
-    this.#bytes = this.#highestBytes;
+    this.highestBytes = Math.max(CEILING_BYTES_MIN, Math.floor(this.#headroomBytes - BESIDE_VALUES_BYTES));
+    this.#bytes = this.highestBytes;
     settings.onChange('maxmemory', () => this.#warnOfSetting());
   }
 
@@ -82,17 +83,17 @@ export class MemoryCeiling {
     let bytes = this.#bytes;
     if (liveBytes > headroom) bytes = Math.min(bytes, this.#values.usedBytes() + spareBytes);
     else if (liveBytes < RISE_SHARE * headroom) bytes += spareBytes / 2;
-    bytes = Math.floor(Math.min(this.#highestBytes, Math.max(CEILING_BYTES_MIN, bytes)));
+    bytes = Math.floor(Math.min(this.highestBytes, Math.max(CEILING_BYTES_MIN, bytes)));
     if (bytes === this.#bytes) return;
     this.#bytes = bytes;
     this.#values.limit(bytes, overfullAt(bytes));
-    if (bytes === this.#highestBytes) this.#hasWarnedOfHeap = false;
+    if (bytes === this.highestBytes) this.#hasWarnedOfHeap = false;
     else this.#warnOfHeap(heapBytes);
   }
 
   #warnOfSetting(): void {
     const { values } = this.#settings;
-    if (residentBytesGoal(values) <= this.#highestBytes) return;
+    if (residentBytesGoal(values) <= this.highestBytes) return;
     const { heapBytes, machineBytes } = this.#limits;
     const maxBytes = residentBytesMax(values);
     const [problem, advice] =
@@ -100,7 +101,7 @@ export class MemoryCeiling {
         ? [`the JavaScript heap, which is limited to ${inMb(heapBytes)}`, 'remove --max-old-space-size from Node.js']
         : [`the ${inMb(machineBytes)} of this machine or container`, 'give the node more memory'];
     this.#log.warn(
-      `maxmemory of ${inMb(maxBytes)} does not fit into ${problem}: values beyond ${inMb(this.#highestBytes)} ` +
+      `maxmemory of ${inMb(maxBytes)} does not fit into ${problem}: values beyond ${inMb(this.highestBytes)} ` +
         `leave memory and stay on disk; lower maxmemory, or ${advice}`,
     );
   }

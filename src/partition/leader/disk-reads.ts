@@ -5,18 +5,21 @@
  * Invariants:
  * - The data stays in memory until the request is evaluated again, unless it was changed (pins.ts, read-results.ts).
  *   So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
+ * - Loading does not exhaust the memory. Long reads take turns (running-reads.ts), and a request is refused if its own
+ *   elements do not fit.
  * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
 import { unreachable } from '../../base/assert.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
-import type { WantedElements } from '../../commands/framework/view.ts';
+import type { ElementPage, WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
+import { elementsTooLarge, tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { absentBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
@@ -207,28 +210,25 @@ export class DiskReads implements JobHolder {
     const isHeld = (): boolean => resident.value === collection && bareId(collection.id) === id;
     const isOver = (): boolean =>
       (wasOver ||= evaluator.isOver || residents.get(namespace, key) !== resident || !isHeld());
+    const isWhole = wanted === null || wanted === 'index';
+    const isTooLarge = this.#limitFor(job, collection, isWhole ? absentBytes(collection) : 0);
     const { appliedIndex } = this.#host;
     collection.readIndexes.push(appliedIndex);
     resident.pinCount++;
     try {
-      if (!collection.isFullyLoaded) {
-        const source = {
-          data: new TimedRead(this.#host).source(this.#host.data),
-          slot: this.#host.slotOf(key),
-          isOver,
-        };
+      if (!collection.isFullyLoaded && !isTooLarge()) {
+        const source = this.#sourceOf(key, collection, () => isOver() || isTooLarge());
         const round = job === null ? 0 : this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#parts.blockSplits.split(resident);
-        else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
+        else if (isWhole) await this.#loadAll(source, collection);
         // Only the pending entries are loaded, because the whole stream may be far larger.
         else if ('members' in wanted && round >= RANGES_MAX && collection.type === 'stream')
           await readMembers(source, collection, { ...ALL_PENDING, count: Number.POSITIVE_INFINITY });
-        // A collection remembers only RANGES_MAX loaded ranges. A job that needs more would lose one in each round.
-        else if (('from' in wanted || 'members' in wanted) && round >= RANGES_MAX)
-          await this.#loadAll(source, collection);
-        else if ('from' in wanted || 'members' in wanted) await this.#loadRange(source, collection, wanted, job);
         else if ('drawCount' in wanted) await this.#loadSamples(source, collection, wanted, round);
-        else collection.completeRange(await readElements(source, collection, wanted));
+        // A collection remembers at most RANGES_MAX loaded ranges. A job that needs more would lose one in each round.
+        else if (round >= RANGES_MAX) await this.#loadAll(source, collection);
+        else if ('cursor' in wanted) await this.#loadPage(source, collection, wanted, job);
+        else await this.#loadRange(source, collection, wanted, job);
       }
       // A shared load ends early if the collection has moved here from another key.
       if (!isOver() && wanted === 'index' && collection.isFullyLoaded)
@@ -242,10 +242,40 @@ export class DiskReads implements JobHolder {
     residents.charge(resident);
     evaluator.view.changes.schedule(resident);
     if (job === null || !waitTable.isSuspended(job)) return;
+    if (isTooLarge()) return waitTable.refuse(job, elementsTooLarge(this.#host.budget.requestBytesMax));
     this.#pins.pin(job, resident, this.#host.budget.limitBytes);
     // Large collections take long to load, so a read gets a new deadline for whatever else it needs. A write must not
     // outlive its deadline.
     if (!job.mayWrite) waitTable.extendDeadline(job);
+  }
+
+  /**
+   * Returns a function that is true once the job needs too much memory. A task has no client to refuse, and a step that
+   * writes may belong to a transaction that is decided.
+   */
+  #limitFor(job: Job | null, collection: LargeCollection, expectedBytes: number): () => boolean {
+    if (job === null || (job.isStep && job.mayWrite)) return () => false;
+    const leftBytes = this.#host.budget.requestBytesMax - this.#pins.bytesOf(job);
+    const bytesMax = collection.memoryBytes + leftBytes;
+    let isExceeded = expectedBytes > leftBytes;
+    return () => (isExceeded ||= collection.memoryBytes > bytesMax);
+  }
+
+  #sourceOf(key: string, collection: LargeCollection, isOver: () => boolean): ElementSource {
+    const { budget } = this.#host;
+    let bytes = collection.memoryBytes;
+    const pageLoaded = (read: object): Promise<void> => {
+      const before = bytes;
+      bytes = collection.memoryBytes;
+      return budget.reads.add(read, Math.max(0, bytes - before), budget.limitBytes);
+    };
+    const data = new TimedRead(this.#host).source(this.#host.data);
+    return {
+      data,
+      slot: this.#host.slotOf(key),
+      isOver,
+      memory: { pageLoaded, end: (read) => budget.reads.end(read) },
+    };
   }
 
   /** Counts a round of the job for this collection, and returns the number of earlier ones. */
@@ -278,6 +308,16 @@ export class DiskReads implements JobHolder {
 
   #loadAll(source: ElementSource, collection: LargeCollection): Promise<void> {
     return this.#once(collection, () => this.#complete(source, collection));
+  }
+
+  async #loadPage(
+    source: ElementSource,
+    collection: LargeCollection,
+    page: ElementPage,
+    job: Job | null,
+  ): Promise<void> {
+    const count = page.count + (job === null ? 0 : this.#nextReadAhead(job, collection));
+    collection.completeRange(await readElements(source, collection, { cursor: page.cursor, count }));
   }
 
   /**

@@ -30,6 +30,12 @@ export interface ElementSource {
   /** The slot of the collection's key. */
   readonly slot: Slot;
   readonly isOver: () => boolean;
+  /** Absent if the elements do not stay in memory. */
+  readonly memory?: {
+    /** Resolves when the read may load another page. */
+    pageLoaded(read: object): Promise<void>;
+    end(read: object): void;
+  };
 }
 
 /** Loads all elements, or those of a page. Returns the range of orders that the page covers. */
@@ -117,11 +123,19 @@ export function readOrderKeys(
 
 /** Passes each page to `take` until that returns true. An empty page is the end of the range. */
 async function read(
-  { data, isOver }: ElementSource,
+  { data, isOver, memory }: ElementSource,
   query: Query,
   take: (elements: readonly Version[]) => boolean,
 ): Promise<void> {
-  for await (const page of new MvccIterator(data, query)) if (isOver() || take(page)) return;
+  const pages = new MvccIterator(data, query);
+  try {
+    for await (const page of pages) {
+      if (isOver() || take(page)) return;
+      if (memory !== undefined) await memory.pageLoaded(pages);
+    }
+  } finally {
+    memory?.end(pages);
+  }
   if (!isOver()) take([]);
 }
 

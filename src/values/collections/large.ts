@@ -94,6 +94,8 @@ const ELEMENT_BYTES = 72;
 const SORTED_ELEMENT_BYTES = 56;
 /** Memory for an element in an index. */
 const INDEXED_BYTES = 24;
+/** Memory for a remembered absent element besides its name. */
+const ABSENT_BYTES = 48;
 
 /** From `start` up to, not including, `end`. */
 export interface OrderRange {
@@ -132,6 +134,8 @@ export class LargeCollection implements CollectionHead {
    */
   #earlierAbsent: Set<string> | null = null;
   #earlierIndex: LogIndex = 0;
+  #absentBytes = 0;
+  #earlierAbsentBytes = 0;
   #heldBytes = 0;
   /** Null until an element has a TTL. */
   #expiries: FieldExpiries | null;
@@ -290,10 +294,11 @@ export class LargeCollection implements CollectionHead {
     return isSorted(this.type) ? storedName : storedName.slice(ORDER_BYTES);
   }
 
-  /** Estimated memory of the loaded elements. */
+  /** Estimated memory of the loaded elements, and of the names of absent ones. */
   get memoryBytes(): number {
     const indexBytes = (this.#expiries?.held.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
-    return this.#heldBytes + this.#table.size * this.#elementBytes() + indexBytes;
+    const absentBytes = this.isFullyLoaded ? 0 : this.#absentBytes + this.#earlierAbsentBytes;
+    return this.#heldBytes + this.#table.size * this.#elementBytes() + indexBytes + absentBytes;
   }
 
   /** Estimated memory of the collection if it were fully loaded. */
@@ -383,7 +388,7 @@ export class LargeCollection implements CollectionHead {
     } else {
       if (before === undefined) this.count++;
       kept = this.#table.set(name, payload) ?? name;
-      this.#absent?.delete(name);
+      if (this.#absent?.delete(name) === true) this.#absentBytes -= ABSENT_BYTES + name.length;
       this.#earlierAbsent?.delete(name);
     }
     if (COLLECTIONS[this.type].hasFieldTtls) this.#changeExpiry(name, before, payload);
@@ -401,9 +406,10 @@ export class LargeCollection implements CollectionHead {
     this.index?.admitted(name, payload);
   }
 
-  /** Records that all stored elements in this range have been admitted. */
+  /** Records that all stored elements in this range have been admitted. It extends or replaces the last such range. */
   completeRange(range: OrderRange): void {
-    this.#scanned = range;
+    const { start, end } = this.#scanned;
+    this.#scanned = start <= range.start && range.start <= end ? { start, end: Math.max(end, range.end) } : range;
   }
 
   /** The same for a range of names. */
@@ -416,6 +422,7 @@ export class LargeCollection implements CollectionHead {
   admitAbsence(name: string): void {
     if (this.isFullyLoaded) return;
     this.#absent ??= new Set();
+    if (!this.#absent.has(name)) this.#absentBytes += ABSENT_BYTES + name.length;
     this.#absent.add(name);
   }
 
@@ -427,8 +434,10 @@ export class LargeCollection implements CollectionHead {
   forgetAbsent(changedIndex: LogIndex, appliedIndex: LogIndex): boolean {
     if (this.#earlierIndex > (this.readIndexes[0] ?? appliedIndex)) return false;
     this.#earlierAbsent = this.#absent;
+    this.#earlierAbsentBytes = this.#absentBytes;
     this.#earlierIndex = changedIndex;
     this.#absent = null;
+    this.#absentBytes = 0;
     return true;
   }
 

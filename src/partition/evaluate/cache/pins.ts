@@ -33,6 +33,10 @@ export class Pins {
     resident.pinCount++;
   }
 
+  bytesOf(job: Job): number {
+    return this.#byJob.get(job)?.reduce((sum, { resident }) => sum + resident.memoryBytes, 0) ?? 0;
+  }
+
   release(job: Job): void {
     for (const { resident, bytes } of this.#byJob.get(job) ?? []) {
       resident.pinCount--;

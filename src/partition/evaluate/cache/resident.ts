@@ -21,6 +21,7 @@ import { APPLY_EARLY_BYTES, UNLOAD_STEPS } from '../../limits.ts';
 import type { Part } from './bucket-range.ts';
 import { NamespaceKeys } from './namespace-keys.ts';
 import { ResidentKey } from './resident-key.ts';
+import { RunningReads } from './running-reads.ts';
 import { Tombstones } from './tombstones.ts';
 
 /** Unloading is urgent beyond this multiple of the limit. */
@@ -35,6 +36,9 @@ export class MemoryBudget {
   overfullBytes = Number.POSITIVE_INFINITY;
   /** The most that a leader spends on one reply, and on the long writes that wait. */
   heldBytesMax = Number.POSITIVE_INFINITY;
+  /** The most that the elements which one request loads may take. More could end the process. */
+  requestBytesMax = Number.POSITIVE_INFINITY;
+  readonly reads = new RunningReads();
   /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
   readonly tables = new Set<ResidentTable>();
 

@@ -1,0 +1,120 @@
+/** Requests that load many elements of collections that are not in memory. */
+import assert from 'node:assert/strict';
+import { TestLeader } from './leader.ts';
+
+const MEMBER_COUNT = 5_000;
+const SET_BYTES = 400_000;
+const FILLS = {
+  set: (key, names) => ['SADD', key, ...names],
+  list: (key, names) => ['RPUSH', key, ...names],
+};
+
+/** A new leader whose store has these collections. */
+async function leaderWith(keys, type = 'set') {
+  const leader = await TestLeader.create();
+  const names = Array.from({ length: MEMBER_COUNT }, (_, i) => `m${i}`);
+  for (const key of keys) await leader.ask(...FILLS[type](key, names));
+  leader.begin();
+  return leader;
+}
+
+const collectionOf = (leader, key) => leader.leaderState.view.residents.get(0, key)?.value;
+
+async function untilAnswered(leader, count) {
+  for (let round = 0; round < 500 && leader.answers.length < count; round++) await leader.settle();
+  assert.equal(leader.answers.length, count);
+}
+
+describe('a scan of a collection that is not in memory', () => {
+  /** Repeats the chosen pages of a whole scan in one transaction, at a leader that has nothing in memory. */
+  async function scanAtOnce(choose) {
+    const leader = await leaderWith(['s']);
+    await leader.ask('SMEMBERS', 's');
+    const cursors = [];
+    for (let cursor = '0'; cursors.length === 0 || cursor !== '0';) {
+      cursors.push(cursor);
+      cursor = (await leader.ask('SSCAN', 's', cursor, 'COUNT', '30')).split(' ')[2];
+    }
+    leader.begin();
+    const calls = choose(cursors).map((cursor) => ['SSCAN', 's', cursor, 'COUNT', '30']);
+    const job = leader.submitTransaction('exec', calls);
+    await untilAnswered(leader, 1);
+    assert.match(leader.answers[0], new RegExp(`^exec: \\*${calls.length} `));
+    return { rounds: job.loads, heldCount: collectionOf(leader, 's').heldCount };
+  }
+
+  it('reaches the end within one request, in few rounds', async () => {
+    const { rounds } = await scanAtOnce((cursors) => cursors);
+    assert.ok(rounds < 12, `${rounds} rounds`);
+  });
+
+  it('loads only a part for a few pages', async () => {
+    const { heldCount } = await scanAtOnce((cursors) => cursors.slice(0, 5));
+    assert.ok(heldCount < MEMBER_COUNT / 5, `${heldCount} members`);
+  });
+
+  it('serves a request whose cursors lie far apart', async () => {
+    await scanAtOnce((cursors) => [cursors[0], cursors.at(-1)]);
+  });
+});
+
+describe('a request that needs more elements than fit into memory', () => {
+  const TOO_LARGE = /^-ERR .* do not fit into the memory/;
+
+  it('is refused at once if it needs a whole collection', async () => {
+    const leader = await leaderWith(['s']);
+    leader.budget.requestBytesMax = SET_BYTES / 2;
+    assert.match(await leader.ask('SMEMBERS', 's'), TOO_LARGE);
+    assert.equal(collectionOf(leader, 's').heldCount, 0);
+    assert.equal(await leader.ask('SISMEMBER', 's', 'm1'), ':1');
+  });
+
+  it('is refused before it has loaded a long range, and a short range is served', async () => {
+    const leader = await leaderWith(['l'], 'list');
+    leader.budget.requestBytesMax = SET_BYTES / 4;
+    assert.match(await leader.ask('LRANGE', 'l', '1', '-2'), TOO_LARGE);
+    assert.ok(collectionOf(leader, 'l').heldCount < MEMBER_COUNT / 2);
+    assert.equal(await leader.ask('RPOP', 'l'), `$5 m${MEMBER_COUNT - 1}`);
+  });
+
+  it('is refused if its collections fit only one at a time, and changes nothing', async () => {
+    const leader = await leaderWith(['a', 'b']);
+    leader.budget.requestBytesMax = 1.5 * SET_BYTES;
+    assert.match(await leader.ask('SUNIONSTORE', 'c', 'a', 'b'), TOO_LARGE);
+    assert.equal(await leader.ask('EXISTS', 'c'), ':0');
+    assert.match(await leader.ask('SMEMBERS', 'b'), /^\*5000 /);
+  });
+});
+
+describe('many requests that load whole collections', () => {
+  it('are all served, without loading all collections at once', async () => {
+    const keys = Array.from({ length: 10 }, (_, i) => `s${i}`);
+    const leader = await leaderWith(keys);
+    leader.budget.limitBytes = SET_BYTES / 2;
+    const { reads } = leader.budget;
+    const { add } = reads;
+    let loadingMax = 0;
+    reads.add = (...args) => {
+      const loading = keys.map((key) => collectionOf(leader, key)).filter((set) => set?.isFullyLoaded === false);
+      loadingMax = Math.max(
+        loadingMax,
+        loading.reduce((sum, set) => sum + set.heldCount, 0),
+      );
+      return add.apply(reads, args);
+    };
+    for (const key of keys) leader.submit(key, ['SMEMBERS', key]);
+    await untilAnswered(leader, keys.length);
+    for (const answer of leader.answers) assert.match(answer, /^s\d: \*5000 /);
+    assert.ok(loadingMax > 0 && loadingMax < 3 * MEMBER_COUNT, `${loadingMax} members`);
+  });
+});
+
+describe('the names of removed elements', () => {
+  it('count as memory while the collection remembers them', async () => {
+    const leader = await leaderWith(['s']);
+    await leader.ask('SCARD', 's');
+    const before = leader.budget.usedBytes;
+    await leader.ask('SREM', 's', ...Array.from({ length: 1_000 }, (_, i) => `m${i}`));
+    assert.ok(leader.budget.usedBytes - before > 30_000, `${leader.budget.usedBytes - before} bytes`);
+  });
+});
