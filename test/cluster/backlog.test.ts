@@ -76,14 +76,17 @@ describe('a backlog writes two files at a time', () => {
     assert.equal(window.keptInBacklog.get(2), 2);
   });
 
-  it('and removes the other if one fails', async () => {
+  it('and removes the other at once if one fails', async () => {
     const names = new Set();
-    const addFile = async (name) => (name.endsWith('-2') ? assert.fail('the disk is full') : names.add(name));
+    let addedCount = 0;
+    const addFile = async (name) => {
+      assert.ok(!name.endsWith('-2'), 'the disk is full');
+      addedCount = names.add(name).size;
+    };
     const sending = startWriting({ addFile, removeFile: (name) => names.delete(name) });
     await sending.time.until(() => sending.isOver);
-    assert.equal(names.size, 1);
-    await sending.backlog.close();
-    assert.equal(names.size, 0);
+    // Its owner may go on sending a snapshot for minutes.
+    assert.deepEqual([addedCount, names.size], [1, 0]);
   });
 });
 

@@ -66,11 +66,11 @@ class Bench {
   recordCount = Infinity;
   isIteratorClosed = false;
   /** The last entry of the group that a start finds in the data store and in the log. */
-  readonly found = { inData: 0, inLog: 0 };
+  readonly found = { inData: 0, inLog: 0, entries: [] };
   readonly resets: LogCheckpoint[] = [];
   readonly raftLog = {
     recovered: {
-      get: () => ({ entries: [], compacted: { index: this.found.inLog, term: 1 } }),
+      get: () => ({ entries: this.found.entries, compacted: { index: this.found.inLog, term: 1 } }),
       [Symbol.iterator]: () => [].values(),
     },
     stageReset: (_: unknown, checkpoint: LogCheckpoint) => this.resets.push(checkpoint),
@@ -171,6 +171,7 @@ class Bench {
     return {
       recovered: { get: () => ({ index: this.found.inData }) },
       historyFloor: 0,
+      sizeOf: () => Promise.resolve(0),
       writeRateMax: Number.POSITIVE_INFINITY,
       iterate: () => ({
         next: async () => {
@@ -512,6 +513,25 @@ describe('sending a snapshot', () => {
     });
   }
 
+  it('is not held up by the many streams of a stalled node, or of partitions that have their majority', async () => {
+    const bench = await new Bench().start();
+    const never = () => new Promise(() => undefined);
+    const begins = (group, to, voters = [1, 2, 3]) => {
+      let isRefused = false;
+      const followers = voters.filter((id) => id !== 2).map((id) => ({ id, match: 0 }));
+      const core = { confState: { ...CONF, voters }, followers: () => followers };
+      const replica = { group, node: 2, data: { sizeOf: never }, wake: () => undefined };
+      bench.snapshotSender.send(
+        { ...replica, core: { ...core, reportSnapshot: () => (isRefused = true) } },
+        draftMessage(MESSAGE_TYPES.snapshot, 2, to, 7),
+      );
+      return !isRefused;
+    };
+    for (let group = 1; group <= 16; group++) assert.ok(begins(group, 1));
+    assert.deepEqual([begins(17, 1), begins(17, 3), begins(18, 3)], [false, true, false]);
+    assert.ok(begins(19, 1, [1, 2]));
+  });
+
   it('does not begin while the receiver installs that of an earlier leader', async () => {
     const bench = await new Bench().start();
     const reports: boolean[] = [];
@@ -618,15 +638,15 @@ describe('receiving a copy for damaged data', () => {
 });
 
 describe('a start that finds a staged snapshot', () => {
-  /** The log ends before the snapshot, which is as of entry 50. */
-  async function resumed(purpose: SnapshotPurpose, inData: number): Promise<readonly unknown[]> {
+  /** The snapshot is as of entry 50 of term 6. Without `entries`, the log ends before it. */
+  async function resumed(purpose: SnapshotPurpose, inData: number, entries = []): Promise<readonly unknown[]> {
     const bench = await new Bench().start();
     const sender = await bench.connect();
     sender.header(header({ purpose }));
     sender.records(record('a'));
     sender.end(1);
     await bench.settle();
-    Object.assign(bench.found, { inData, inLog: 9 });
+    Object.assign(bench.found, { inData, inLog: 9, entries });
     const resuming = bench.installer.resume(GROUP, SLOTS);
     for (let i = 0; i < 20; i++) {
       await bench.settle();
@@ -645,6 +665,13 @@ describe('a start that finds a staged snapshot', () => {
     assert.deepEqual(await resumed(SNAPSHOT_PURPOSES.rebuild, 0), [undefined, []]);
   });
 
+  it('finishes it over a longer log of another term, but not over one that has its entry', async () => {
+    const logOf = (term) => Array.from({ length: 50 }, (_, i) => ({ index: 10 + i, term }));
+    for (const inData of [0, 50])
+      assert.deepEqual(await resumed(SNAPSHOT_PURPOSES.catchUp, inData, logOf(5)), [50, [50]]);
+    assert.deepEqual(await resumed(SNAPSHOT_PURPOSES.catchUp, 50, logOf(6)), [undefined, []]);
+  });
+
   it('throws it away if the core had not taken it', async () => {
     for (const purpose of Object.values(SNAPSHOT_PURPOSES))
       assert.deepEqual(await resumed(purpose, 9), [undefined, []]);
@@ -659,6 +686,19 @@ describe('receiving a snapshot', () => {
     sender.header();
     await bench.settle();
     assert.equal(sender.result, false);
+  });
+
+  it('leaves the space for other snapshots that are not installed yet', async () => {
+    const bench = new Bench();
+    const ignore = () => undefined;
+    const space = { refresh: ignore, spend: ignore, fitsSnapshot: (size) => size.stagedBytes + size.chunkBytes <= 100 };
+    for (const group of [1, 2]) bench.replicas.set(group, { group, disks: { space, pause: ignore } });
+    const size = { stagedBytes: 50, chunkBytes: 10 };
+    await bench.installer.mustHaveSpace(1, size);
+    await assert.rejects(bench.installer.mustHaveSpace(2, size), /too little free space/);
+    await bench.installer.mustHaveSpace(1, size);
+    bench.installer.release(1, bench.stage());
+    await bench.installer.mustHaveSpace(2, size);
   });
 
   it('stages it completely, deletes it if the core refuses it, and takes the next one', async () => {

@@ -24,6 +24,7 @@ import type { LogIndex, NodeId, Term } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
+import { whenSettled } from '../../base/when-settled.ts';
 import { LOG_BYTES_MAX } from '../../partition/limits.ts';
 import { memoryOf } from '../../partition/replica/log-window.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
@@ -115,6 +116,7 @@ export class Backlog {
   #timer: TimerHandle | null = null;
   #writing: Promise<void> | null = null;
   #isOver = false;
+  #closing: Promise<void> | null = null;
 
   constructor(host: BacklogHost, { to, term, index }: BacklogStart) {
     this.#host = host;
@@ -359,8 +361,10 @@ export class Backlog {
       to: this.#to,
       error: messageOf(error),
     };
-    if (!this.#isOver) log[this.#followsSnapshot ? 'warn' : 'info'](`cannot keep ${this.#name()}`, fields);
-    this.stop();
+    if (this.#isOver) return;
+    log[this.#followsSnapshot ? 'warn' : 'info'](`cannot keep ${this.#name()}`, fields);
+    // The files may be what fills the disk, and the owner closes the backlog only when the snapshot has ended.
+    void whenSettled(this.close());
   }
 
   #name(): string {
@@ -375,8 +379,12 @@ export class Backlog {
   }
 
   /** Stops, and deletes the files. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.stop();
+    return (this.#closing ??= this.#deleteFiles());
+  }
+
+  async #deleteFiles(): Promise<void> {
     await this.#writing;
     for (const { name } of this.#files.splice(0)) await this.#host.stage.removeFile(name);
   }

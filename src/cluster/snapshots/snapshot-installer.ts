@@ -55,6 +55,8 @@ export class SnapshotInstaller implements SnapshotDestination {
   readonly #accepted = new Map<GroupId, (isInstalled: boolean) => void>();
   /** The replicas whose stage belongs to a reception. */
   readonly #receiving = new Map<GroupId, Replica>();
+  /** Of the snapshots that are not installed yet. */
+  readonly #stagedBytes = new Map<GroupId, number>();
   readonly #installing = new Set<GroupId>();
   /** Installations and deletions under way, which use the data store or the directory. */
   readonly #operations = new Set<Promise<unknown>>();
@@ -115,23 +117,36 @@ export class SnapshotInstaller implements SnapshotDestination {
   }
 
   /**
-   * Throws if the disk cannot take another chunk and then the installation of all chunks. An installation cannot be
-   * aborted, so one that does not fit would crash the node again at each start.
+   * Throws if the disk cannot take another chunk and then the installation of all staged snapshots. An installation
+   * cannot be aborted, so one that does not fit would crash the node again at each start.
    */
   async mustHaveSpace(group: GroupId, size: SnapshotSize): Promise<void> {
-    const replica = this.#options.engine.replicas.get(group);
-    const disks = replica?.disks;
-    if (replica === undefined || disks === undefined) return;
+    const disks = this.#options.engine.replicas.get(group)?.disks;
+    if (disks === undefined) return;
     const { space } = disks;
     space.refresh();
     space.spend(size.chunkBytes);
-    if (space.fitsSnapshot(size, 0)) return;
-    if (space.fitsSnapshot(size, await this.#options.engine.durable.data.sizeOf(replica.range))) return;
+    const others = [...this.#stagedBytes].filter(([other]) => other !== group);
+    const all = { ...size, stagedBytes: others.reduce((sum, [, bytes]) => sum + bytes, size.stagedBytes) };
+    this.#stagedBytes.set(group, size.stagedBytes + size.chunkBytes);
+    if (space.fitsSnapshot(all, 0)) return;
+    let replacedBytes = await this.#storedBytesOf(group);
+    // Another snapshot may be installed last, so the space that it frees serves only itself.
+    for (const [other, bytes] of others) replacedBytes += Math.min(bytes, await this.#storedBytesOf(other));
+    if (space.fitsSnapshot(all, replacedBytes)) return;
+    this.#stagedBytes.delete(group);
     disks.pause();
     throw new Error(`the disk has too little free space for a snapshot of more than ${size.stagedBytes} bytes`);
   }
 
+  async #storedBytesOf(group: GroupId): Promise<number> {
+    const { replicas, durable } = this.#options.engine;
+    const replica = replicas.get(group);
+    return replica === undefined || this.#isClosed ? 0 : durable.data.sizeOf(replica.range);
+  }
+
   release(group: GroupId, stage: SnapshotStage): void {
+    this.#stagedBytes.delete(group);
     // A deletion must not outlast the lock of the directory. The next start deletes the files.
     if (this.#isClosed) return;
     this.#waitedFor(stage.discard())

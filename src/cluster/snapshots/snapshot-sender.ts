@@ -57,7 +57,10 @@ import { SCRATCH_BYTES_KEPT } from '../../transport/limits.ts';
 const RECORDS_PER_MESSAGE = 2_000;
 /** With the last record, a message usually fits the memory that both ends of the connection reuse. */
 const BYTES_PER_MESSAGE = SCRATCH_BYTES_KEPT - 64 * 1024;
-/** Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. */
+/**
+ * Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. Those that restore a majority
+ * may double it, and each receiver may have one in any case, so that a stalled node does not hold up the others.
+ */
 const STREAMS_MAX = 16;
 /** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */
 const LARGE_BYTES = 4 * BYTES_PER_MESSAGE;
@@ -86,7 +89,7 @@ export class SnapshotSender {
   /** See `sendRelief`. The next snapshot counts as the one that frees the disk, even if the core asks for it. */
   readonly #onBegin = new WeakMap<FollowerProgress, () => void>();
   /** Streams that have not ended, by group and receiver. */
-  readonly #sending = new Map<string, SnapshotPurpose>();
+  readonly #sending = new Map<string, { readonly purpose: SnapshotPurpose; readonly to: NodeId }>();
   /** Keyed like `#sending`. */
   readonly #backlogs = new Map<string, Backlog>();
   /** Keyed like `#sending`. Records are sent in the order of their slots. */
@@ -176,12 +179,14 @@ export class SnapshotSender {
   }
 
   /** Null if no stream may begin now. Only the first call of the result has an effect. */
-  #reserveStream({ group }: Replica, to: NodeId, purpose: SnapshotPurpose): (() => void) | null {
-    const name = nameOf(group, to);
+  #reserveStream(replica: Replica, to: NodeId, purpose: SnapshotPurpose): (() => void) | null {
+    const { peers } = this.#options;
+    const name = nameOf(replica.group, to);
     // The receiver would refuse it until it has installed the snapshot of an earlier leader.
-    const isInstalling = this.#options.peers.lagOf(group, to) === 'installing a snapshot';
-    if (isInstalling || this.#sending.has(name) || this.#sending.size >= STREAMS_MAX) return null;
-    this.#sending.set(name, purpose);
+    if (peers.lagOf(replica.group, to) === 'installing a snapshot' || this.#sending.has(name)) return null;
+    const streamsMax = isNeededForMajority(replica, to, peers) ? 2 * STREAMS_MAX : STREAMS_MAX;
+    if (this.#sending.size >= streamsMax && this.#sending.values().some((stream) => stream.to === to)) return null;
+    this.#sending.set(name, { purpose, to });
     let isOver = false;
     return () => {
       if (isOver) return;
@@ -218,7 +223,7 @@ export class SnapshotSender {
    * needs a snapshot. If one has begun meanwhile, that one reports instead; a copy never does.
    */
   #report(replica: Replica, to: NodeId, isInstalled: boolean): void {
-    if (this.#isClosed || this.#sending.get(nameOf(replica.group, to)) === SNAPSHOT_PURPOSES.catchUp) return;
+    if (this.#isClosed || this.#sending.get(nameOf(replica.group, to))?.purpose === SNAPSHOT_PURPOSES.catchUp) return;
     replica.core.reportSnapshot(to, isInstalled);
     replica.wake();
   }

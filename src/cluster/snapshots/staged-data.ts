@@ -78,14 +78,17 @@ export async function resumeInstallation(
   const { group, storage } = target;
   const { data, raftLog } = storage;
   const staged = await openIntact(stage, group, log);
-  const index = staged === undefined ? 0 : (decodeMessage(staged.header.message).snapshot?.index ?? 0);
+  const { index, term } = (staged && decodeMessage(staged.header.message).snapshot) ?? { index: 0, term: 0 };
   const stored = raftLog.recovered.get(group);
   const lastIndex = stored?.entries.at(-1)?.index ?? stored?.compacted.index ?? 0;
+  // A former leader's log may be longer than the snapshot, with entries that never committed.
+  const isInLog =
+    index <= (stored?.compacted.index ?? 0) || stored?.entries.find((entry) => entry.index === index)?.term === term;
   // The core had accepted it if the data is half replaced, or is ahead of a log that was not yet reset.
   const inData = data.recovered.get(group)?.index ?? 0;
   // A half-installed copy for damaged data is asked for again, because the replica is still marked as in quarantine.
   const isCatchUp = staged?.header.purpose === SNAPSHOT_PURPOSES.catchUp;
-  const wasCutOff = lastIndex < index && (inData === index || (inData === 0 && isCatchUp));
+  const wasCutOff = !isInLog && (inData === index || (inData === 0 && isCatchUp));
   let installed: LogCheckpoint | undefined;
   if (staged !== undefined && wasCutOff && stored !== undefined) {
     const slots = target.slotsOf(decodePartitionState(staged.header.state));
