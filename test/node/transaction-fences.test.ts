@@ -188,7 +188,43 @@ describe('a fence in a transaction', () => {
   });
 });
 
+describe('a lease that a transaction takes', () => {
+  const idles = {
+    'before its first command': ({ world }) => world.time.pass(3_000),
+    'in commands that follow each other within a millisecond': async ({ world, holder }) => {
+      for (let i = 0; i < 3_000; i++) {
+        await world.time.pass(0.5);
+        await holder.call('KAHUNA.LOCK', 'INFO', 'printer');
+      }
+    },
+  };
+  for (const mode of MODES) {
+    for (const [when, idle] of Object.entries(idles)) {
+      it(`is not shortened by the time that has passed ${when} (${mode.join(' ')})`, async () => {
+        const stage = await open();
+        const { holder, other, world } = stage;
+        await holder.call('KAHUNA.LOCK', 'RELEASE', 'printer', 'holder');
+        await holder.call('KAHUNA.TX', 'BEGIN', ...mode);
+        await idle(stage);
+        assert.match(textOf(await holder.call('KAHUNA.LOCK', 'ACQUIRE', 'printer', 'holder', 'PX', LEASE_MS)), /^\d+$/);
+        assert.match(textOf(await holder.call('KAHUNA.TX', 'COMMIT')), /^\d+$/);
+        await world.time.pass(0.9 * Number(LEASE_MS));
+        assert.equal(await other.call('KAHUNA.LOCK', 'ACQUIRE', 'printer', 'other', 'PX', LEASE_MS), null);
+      });
+    }
+  }
+});
+
 describe('locks in a snapshot transaction', () => {
+  it('can have a new name although other keys of the partition are written', async () => {
+    const { holder, other, world } = await open();
+    await holder.call('KAHUNA.TX', 'BEGIN', 'SNAPSHOT');
+    await holder.call('KAHUNA.LOCK', 'ACQUIRE', '{new}', 'holder', 'PX', LEASE_MS);
+    await other.call('SET', '{new}other', '1');
+    await world.time.pass(500);
+    assert.match(textOf(await holder.call('KAHUNA.TX', 'COMMIT')), /^\d+$/);
+  });
+
   it('must not have changed since it began if something is written, also where a script has looked at them', async () => {
     const stage = await open();
     const { holder, token } = stage;

@@ -119,8 +119,8 @@ export class FetchedKeys implements KnownKeys {
   readonly #copiedBytesMax: number;
   #nowMs = 0;
   #wallMs = 0;
-  /** Monotonic ms of the last `advance`; 0 if a partition has reported its time since. */
-  #heardAtMs = 0;
+  /** The monotonic time that `advance` has reached; null if a partition has reported its time since. */
+  #heardAtMs: number | null = null;
   /** Time that has passed between commands, ms. */
   #passedMs = 0;
   #timestamp: Timestamp = 0;
@@ -361,7 +361,7 @@ export class FetchedKeys implements KnownKeys {
     this.#nowMs = Math.max(this.#nowMs, this.stopped(nowMs));
     if (this.stoppedForMs !== null && this.#wallMs !== 0) return;
     this.#wallMs = wallMs;
-    this.#heardAtMs = 0;
+    this.#heardAtMs = null;
   }
 
   /** A time that a partition reports now, as it was when the time of the transaction stopped. */
@@ -372,13 +372,14 @@ export class FetchedKeys implements KnownKeys {
   /** The next command of the same transaction runs at this monotonic time (ms). */
   advance(monotonicMs: number): void {
     this.#timestamp = 0;
-    if (this.#heardAtMs !== 0 && this.#nowMs !== 0) {
+    if (this.#heardAtMs !== null && this.#nowMs !== 0) {
       const passedMs = Math.max(0, Math.floor(monotonicMs - this.#heardAtMs));
       this.#nowMs += passedMs;
       this.#wallMs += passedMs;
       this.#passedMs += passedMs;
-    }
-    this.#heardAtMs = monotonicMs;
+      // The fraction is kept, or commands in quick succession would stop the clock.
+      this.#heardAtMs += passedMs;
+    } else this.#heardAtMs = monotonicMs;
   }
 
   get timestamp(): Timestamp {

@@ -109,6 +109,8 @@ export class InteractiveTransaction {
     if (options.timestamp !== 0) {
       const timestampMs = msOfTimestamp(options.timestamp);
       this.#view.source.heard(timestampMs, timestampMs + steady(host.clock.wallMs() - timestampMs, 0));
+      // No fetch tells a snapshot the time, so its clock runs from here.
+      this.#view.source.advance(host.clock.monotonicMs());
     }
     this.#attempt = twoPhase.begin(this.#view, {
       sessionMark: mark,
@@ -379,7 +381,7 @@ export class InteractiveTransaction {
     if (names.length === 0) return [];
     const view = await this.#readAgain(new KeySet([...names, ...this.#fences.names]).names);
     const checks = view.source.checksOf(names);
-    const changed = checks.filter(({ version }) => version > this.#options.timestamp);
+    const changed = checks.filter((name) => view.source.hasChangedSince(this.#options.timestamp, [name]));
     if (changed.length === 0) return checks;
     if (!changed.every(this.#fences.renewable(writes))) return CHANGED;
     return this.#fences.broken(view, this.#host.log) ?? checks;
