@@ -106,6 +106,17 @@ describe('a watcher', () => {
     assert.equal((await world.read(1, 'a')).upTo, 5);
   });
 
+  it('goes on as soon as a prepared transaction has ended, although that changes other keys', async () => {
+    const world = new World();
+    for (let i = 0; i < 9; i++) world.change('a');
+    world.preparedFloor = 5;
+    await world.read(10, 'a');
+    world.time.after(100, () => (world.preparedFloor = Infinity));
+    const startMs = world.time.monotonicMs();
+    assert.equal((await world.read(5, 'a', { waitMs: 1_000 })).upTo, 10);
+    assert.ok(world.time.monotonicMs() - startMs < 300);
+  });
+
   it('gets changes in small pages without asking the partitions for each', async () => {
     const world = new World();
     const first = await world.read(null, 'a');

@@ -74,7 +74,8 @@ export class ClusterChangeFeed implements ChangeFeed {
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0 && after !== null) return { upTo: after, changes: [] };
       if (leftMs <= -SEARCH_MS) fail(tryAgain('the current revision is not known'));
-      if (!hasClosed || after === null) await sleep(this.#host, AGAIN_MS);
+      // The log does not report changes below its floor.
+      if (!hasClosed || after === null || after < log.floor) await sleep(this.#host, AGAIN_MS);
       else if (!(await log.changes(leftMs, (change) => concerns(request, change)))) return { upTo: after, changes: [] };
       this.#usedMs = clock.monotonicMs();
       hasClosed = await log.round();

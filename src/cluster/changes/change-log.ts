@@ -67,8 +67,8 @@ export class ChangeLog implements ChangeListener {
   readonly #waiting = new Set<Waiting>();
 
   /**
-   * The changes after `floor` are wanted, if the leaders still have them. It is not closed yet: it may be the revision
-   * of a write, while a prepared transaction can still commit below it.
+   * The changes after `floor` are wanted, if the leaders still have them. That timestamp does not count as closed: it
+   * may be the revision of a write, while a prepared transaction can still commit below it.
    */
   constructor(host: ChangeLogHost, floor: Timestamp) {
     this.#host = host;
@@ -86,7 +86,7 @@ export class ChangeLog implements ChangeListener {
     return this.#closed;
   }
 
-  /** The highest timestamp that is known to be over. */
+  /** The highest timestamp that is known not to lie in the future. */
   get latest(): Timestamp {
     return Math.max(this.#latest, this.#closed);
   }

@@ -136,7 +136,7 @@ export class SnapshotInstaller implements SnapshotDestination {
     if (space.fitsSnapshot(all, replacedBytes)) return;
     this.#stagedBytes.delete(group);
     disks.pause();
-    throw new Error(`the disk has too little free space for a snapshot of more than ${size.stagedBytes} bytes`);
+    throw new Error(`the disk has too little free space for snapshots of more than ${all.stagedBytes} bytes`);
   }
 
   async #storedBytesOf(group: GroupId): Promise<number> {
