@@ -230,7 +230,8 @@ function limitValues(budget: MemoryBudget, engine: Engine, { settings, memoryCei
     if (budget.isExceeded) engine.wakeAt(0);
   };
   settings.onChange('maxmemory', apply);
-  budget.requestBytesMax = memoryCeiling?.highestBytes ?? Number.POSITIVE_INFINITY;
+  // A command such as SORT or COPY builds a result that is as large as its input.
+  budget.loadBytesMax = Math.floor((memoryCeiling?.highestBytes ?? Number.POSITIVE_INFINITY) / 2);
   memoryCeiling?.govern({
     usedBytes: () => budget.usedBytes,
     limit: (bytes, overfullBytes) => {

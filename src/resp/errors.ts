@@ -180,10 +180,10 @@ export const remoteCollectionTooLarge = (bytesMax: number): ErrorReply =>
     `ERR a request may use large collections of several partitions that take ${bytesMax} bytes of memory; ` +
       'nothing was applied. Give its keys the same hash tag',
   );
-export const elementsTooLarge = (bytesMax: number): ErrorReply =>
+export const loadTooLarge = (bytesMax: number): ErrorReply =>
   error(
-    `ERR the elements that the request needs do not fit into the memory of the leader (${bytesMax} bytes); ` +
-      'nothing was applied. Read them in pages, for example with HSCAN or LRANGE',
+    `ERR the request needs more than ${bytesMax} bytes of the leader's memory; ` +
+      'nothing was applied. Read in parts, for example with SCAN, HSCAN or LRANGE',
   );
 export const heldWritesTooLarge = (bytesMax: number): ErrorReply =>
   error(

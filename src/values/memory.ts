@@ -48,7 +48,7 @@ export function valueBytes(value: Value): number {
 }
 
 /** Estimated bytes that the value would take in addition if it were fully loaded. */
-export function absentBytes(value: Value): number {
+export function unloadedBytes(value: Value): number {
   if (value instanceof PagedString) return missingBytes(value);
   return value instanceof LargeCollection ? value.fullyLoadedBytes - value.memoryBytes : 0;
 }

@@ -26,7 +26,8 @@ export function miscounts(budget: MemoryBudget): readonly string[] {
 }
 
 function miscountOf({ key, value, expiresAtMs, memoryBytes, pinCount }: ResidentKey): string | null {
-  const counted = residentBytes(key, rebuilt(value), expiresAtMs);
+  const absentBytes = value instanceof LargeCollection ? value.absentBytes : 0;
+  const counted = residentBytes(key, rebuilt(value), expiresAtMs) + absentBytes;
   // The elements that a load brings are charged at its end.
   const charged = pinCount > 0 ? residentBytes(key, value, expiresAtMs) : memoryBytes;
   return charged === counted ? null : `is charged ${charged} bytes, but takes ${counted}`;

@@ -4,7 +4,7 @@ import { CROSS_CLASS, DB_OUT_OF_RANGE, NO_SUCH_KEY, SYNTAX_ERROR, fail, rangeErr
 import { OK, type Reply, Status } from '../../resp/reply.ts';
 import { parseInt64Text } from '../../values/integer.ts';
 import { typeOf } from '../../values/codec.ts';
-import { absentBytes } from '../../values/memory.ts';
+import { unloadedBytes } from '../../values/memory.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { frequencyOf } from '../framework/access-frequency.ts';
 import { type Args, mustIntegerIn } from '../framework/args.ts';
@@ -357,7 +357,7 @@ const memoryUsage = defineCommand({
       if (args.integer() < 0) fail(SYNTAX_ERROR);
     }
     const object = view.peek(args.database, name);
-    return object === undefined ? null : object.memoryBytes + absentBytes(object.value);
+    return object === undefined ? null : object.memoryBytes + unloadedBytes(object.value);
   },
 });
 

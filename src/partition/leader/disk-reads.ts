@@ -6,20 +6,19 @@
  * - The data stays in memory until the request is evaluated again, unless it was changed (pins.ts, read-results.ts).
  *   So the request makes progress in each round, and LOAD_ROUNDS_MAX rounds are enough.
  * - Loading does not exhaust the memory. Long reads take turns (running-reads.ts), and a request is refused if its own
- *   elements do not fit.
+ *   values do not fit.
  * - Anything may have changed when a read ends, including the key, and leadership may have been lost.
  */
 import { unreachable } from '../../base/assert.ts';
 import { bareId } from '../../base/subrecord-ids.ts';
 import type { ElementPage, WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
-import { elementsTooLarge, tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
+import { loadTooLarge, tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
-import { absentBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
@@ -34,6 +33,7 @@ import { PAGES_PER_STEP } from '../records/record-reader.ts';
 import { TimedRead } from '../../storage/data/timed-read.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { BlockSplits } from './block-splits.ts';
+import { ElementLoad } from './element-load.ts';
 import type { Evaluator } from './evaluator.ts';
 import type { LeaderHost } from './leader-host.ts';
 import type { PendingAnswers } from './pending-answers.ts';
@@ -87,6 +87,7 @@ export class DiskReads implements JobHolder {
       waitTable.refuse(job, job.refusal('its keys could not be loaded in time'));
       return;
     }
+    if (need.kind === 'pages' && this.#bytesLeftFor(job) < 0) return this.#refuseAsTooLarge(job);
     waitTable.suspend(job);
     waitTable.addHolder(job, this);
     this.#read(job, need).then(
@@ -210,17 +211,21 @@ export class DiskReads implements JobHolder {
     const isHeld = (): boolean => resident.value === collection && bareId(collection.id) === id;
     const isOver = (): boolean =>
       (wasOver ||= evaluator.isOver || residents.get(namespace, key) !== resident || !isHeld());
-    const isWhole = wanted === null || wanted === 'index';
-    const isTooLarge = this.#limitFor(job, collection, isWhole ? absentBytes(collection) : 0);
+    const source = new ElementLoad(collection, {
+      data: new TimedRead(this.#host).source(this.#host.data),
+      slot: this.#host.slotOf(key),
+      isOver,
+      budget: this.#host.budget,
+      bytesMax: this.#bytesLeftFor(job, resident),
+    });
     const { appliedIndex } = this.#host;
     collection.readIndexes.push(appliedIndex);
     resident.pinCount++;
     try {
-      if (!collection.isFullyLoaded && !isTooLarge()) {
-        const source = this.#sourceOf(key, collection, () => isOver() || isTooLarge());
+      if (!collection.isFullyLoaded) {
         const round = job === null ? 0 : this.#nextRound(job, collection);
         if (wanted === 'counts') await this.#parts.blockSplits.split(resident);
-        else if (isWhole) await this.#loadAll(source, collection);
+        else if (wanted === null || wanted === 'index') await this.#loadAll(source, collection);
         // Only the pending entries are loaded, because the whole stream may be far larger.
         else if ('members' in wanted && round >= RANGES_MAX && collection.type === 'stream')
           await readMembers(source, collection, { ...ALL_PENDING, count: Number.POSITIVE_INFINITY });
@@ -242,7 +247,7 @@ export class DiskReads implements JobHolder {
     residents.charge(resident);
     evaluator.view.changes.schedule(resident);
     if (job === null || !waitTable.isSuspended(job)) return;
-    if (isTooLarge()) return waitTable.refuse(job, elementsTooLarge(this.#host.budget.requestBytesMax));
+    if (source.isTooLarge) return this.#refuseAsTooLarge(job);
     this.#pins.pin(job, resident, this.#host.budget.limitBytes);
     // Large collections take long to load, so a read gets a new deadline for whatever else it needs. A write must not
     // outlive its deadline.
@@ -250,32 +255,16 @@ export class DiskReads implements JobHolder {
   }
 
   /**
-   * Returns a function that is true once the job needs too much memory. A task has no client to refuse, and a step that
-   * writes may belong to a transaction that is decided.
+   * The memory that a job may use beside its other pinned values. A task has no client to refuse, and a step that writes
+   * may belong to a transaction that is decided.
    */
-  #limitFor(job: Job | null, collection: LargeCollection, expectedBytes: number): () => boolean {
-    if (job === null || (job.isStep && job.mayWrite)) return () => false;
-    const leftBytes = this.#host.budget.requestBytesMax - this.#pins.bytesOf(job);
-    const bytesMax = collection.memoryBytes + leftBytes;
-    let isExceeded = expectedBytes > leftBytes;
-    return () => (isExceeded ||= collection.memoryBytes > bytesMax);
+  #bytesLeftFor(job: Job | null, except?: ResidentKey): number {
+    if (job === null || (job.isStep && job.mayWrite)) return Number.POSITIVE_INFINITY;
+    return this.#host.budget.loadBytesMax - this.#pins.bytesOf(job, except);
   }
 
-  #sourceOf(key: string, collection: LargeCollection, isOver: () => boolean): ElementSource {
-    const { budget } = this.#host;
-    let bytes = collection.memoryBytes;
-    const pageLoaded = (read: object): Promise<void> => {
-      const before = bytes;
-      bytes = collection.memoryBytes;
-      return budget.reads.add(read, Math.max(0, bytes - before), budget.limitBytes);
-    };
-    const data = new TimedRead(this.#host).source(this.#host.data);
-    return {
-      data,
-      slot: this.#host.slotOf(key),
-      isOver,
-      memory: { pageLoaded, end: (read) => budget.reads.end(read) },
-    };
+  #refuseAsTooLarge(job: Job): void {
+    this.#parts.waitTable.refuse(job, loadTooLarge(this.#host.budget.loadBytesMax));
   }
 
   /** Counts a round of the job for this collection, and returns the number of earlier ones. */
@@ -291,7 +280,7 @@ export class DiskReads implements JobHolder {
    * samples doubles with each round, and a request that draws many times needs few rounds.
    */
   async #loadSamples(
-    source: ElementSource,
+    source: ElementLoad,
     collection: LargeCollection,
     wanted: WantedSample,
     round: number,
@@ -306,8 +295,10 @@ export class DiskReads implements JobHolder {
     collection.samples.push(...samples);
   }
 
-  #loadAll(source: ElementSource, collection: LargeCollection): Promise<void> {
-    return this.#once(collection, () => this.#complete(source, collection));
+  async #loadAll(source: ElementLoad, collection: LargeCollection): Promise<void> {
+    // Without its order, a partly loaded sorted set would serve no range.
+    source.expect(collection.fullyLoadedBytes);
+    if (!source.isTooLarge) await this.#once(collection, () => this.#complete(source, collection));
   }
 
   async #loadPage(

@@ -9,6 +9,7 @@
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import type { ErrorReply } from '../../resp/reply.ts';
 import { encodeRecordKey, isWithin } from '../../storage/data/keys.ts';
 import { TimedRead } from '../../storage/data/timed-read.ts';
 import { typeOf } from '../../values/codec.ts';
@@ -18,6 +19,7 @@ import type { Batch } from '../evaluate/batch.ts';
 import type { EvaluationView } from '../evaluate/evaluation-view.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { keysChangedBy, keysChangedIn } from '../records/changes/changed-keys.ts';
+import { answerOf } from '../records/past/past-source.ts';
 import { liveKeys, nameOfScan, type ScannedRange } from '../records/scanner.ts';
 import type { KeyName } from '../records/transaction-parts.ts';
 import type { LeaderHost } from './leader-host.ts';
@@ -128,15 +130,16 @@ export class JobScans {
     const options = { keyCount, flushedAt: namespaces.flushedAt(request.namespace) };
     const range = this.#results.has(name) ? undefined : this.#host.scanner.scanAtOnce(request, options);
     if (range !== undefined) return { ...range, appliedIndex: this.#host.appliedIndex };
-    return this.#results.result<Page>(name, (isOver) => this.#read(request, keyCount, isOver), { isCorrected: true });
+    const read = (isOver: () => boolean): Promise<Page | ErrorReply> => answerOf(this.#read(request, keyCount, isOver));
+    return this.#results.result<Page>(name, read, { isCorrected: true });
   }
 
   async #read(request: ScanRequest, keyCount: number, isOver: () => boolean): Promise<Page> {
-    const { scanner, appliedIndex, appliedState } = this.#host;
+    const { scanner, appliedIndex, appliedState, budget: memory } = this.#host;
     // The page may serve several evaluations, so it must not depend on a flush that can be undone.
     const flushedAt = appliedState.flushedAt[request.namespace] ?? 0;
     const read = new TimedRead(this.#host, isOver);
-    return { ...(await scanner.scan(request, { flushedAt, keyCount, read })), appliedIndex };
+    return { ...(await scanner.scan(request, { flushedAt, keyCount, read, memory })), appliedIndex };
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -53,7 +53,7 @@ export class StoredOrders {
     const { value } = resident;
     if (!(value instanceof LargeCollection) || !COLLECTIONS[value.type].hasStoredOrder) return null;
     if (!this.#parts.evaluator.view.residents.holds(resident)) return null;
-    const { encodingLimits, disks } = this.#host;
+    const { encodingLimits, disks, budget } = this.#host;
     const isStream = value.type === 'stream';
     const size = isStream ? groupElementCount(value) : value.count;
     const limits = encodingLimits();
@@ -62,8 +62,8 @@ export class StoredOrders {
       : LISTPACKS_MIN * limits['zset-max-listpack-entries'];
     if (value.storedOrder !== null) return isStream && size < sizeMin / SHRUNK_BY ? 'drop' : null;
     if (size < sizeMin) return null;
-    if (value.heldCount < size / 2 && size > LOADED_UP_TO * sizeMin) return null;
     const bytes = (value.bytes * size) / value.count;
+    if (value.heldCount < size / 2 && (size > LOADED_UP_TO * sizeMin || bytes > budget.loadBytesMax)) return null;
     return disks !== undefined && (disks.isLow || disks.refusalOfSize(bytes) !== null) ? null : 'store';
   }
 

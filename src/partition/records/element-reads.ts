@@ -29,13 +29,10 @@ export interface ElementSource {
   readonly data: RecordSource;
   /** The slot of the collection's key. */
   readonly slot: Slot;
-  readonly isOver: () => boolean;
-  /** Absent if the elements do not stay in memory. */
-  readonly memory?: {
-    /** Resolves when the read may load another page. */
-    pageLoaded(read: object): Promise<void>;
-    end(read: object): void;
-  };
+  isOver(): boolean;
+  /** Resolves when the read may load another page. Absent if the elements do not stay in memory. */
+  pageLoaded?(read: object): Promise<void>;
+  readEnded?(read: object): void;
 }
 
 /** Loads all elements, or those of a page. Returns the range of orders that the page covers. */
@@ -123,20 +120,20 @@ export function readOrderKeys(
 
 /** Passes each page to `take` until that returns true. An empty page is the end of the range. */
 async function read(
-  { data, isOver, memory }: ElementSource,
+  source: ElementSource,
   query: Query,
   take: (elements: readonly Version[]) => boolean,
 ): Promise<void> {
-  const pages = new MvccIterator(data, query);
+  const pages = new MvccIterator(source.data, query);
   try {
     for await (const page of pages) {
-      if (isOver() || take(page)) return;
-      if (memory !== undefined) await memory.pageLoaded(pages);
+      if (source.isOver() || take(page)) return;
+      if (source.pageLoaded !== undefined) await source.pageLoaded(pages);
     }
   } finally {
-    memory?.end(pages);
+    source.readEnded?.(pages);
   }
-  if (!isOver()) take([]);
+  if (!source.isOver()) take([]);
 }
 
 function queryOf(slot: Slot, id: string, wanted: WantedRange): Query {

@@ -27,6 +27,7 @@ import { endOfTick } from '../../base/pause.ts';
 import type { Random, Timers } from '../../base/platform.ts';
 import { slotOfPrefix } from '../../base/slots.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
+import { fail, loadTooLarge } from '../../resp/errors.ts';
 import { prefixOfGlob } from '../../resp/glob.ts';
 import { READ_BYTES_MAX } from '../../storage/data/key-value-store.ts';
 import {
@@ -69,6 +70,8 @@ const SHARE_MIN = 1 / 32;
 const WHOLE_BUDGETS = 32;
 /** Point reads between two ticks of the event loop. */
 const READS_PER_STEP = 512;
+/** Memory of a key that was found, besides its name. */
+const FOUND_KEY_BYTES = 100;
 
 /** The matching keys that are stored in a range of record keys, dead ones included. */
 export interface ScannedRange extends RecordRange {
@@ -83,6 +86,12 @@ interface ScanOptions {
   readonly keyCount?: number;
   /** The page ends when this read is late, unless the request is for all keys. */
   readonly read?: Pick<TimedRead, 'isLate' | 'source'>;
+  /** The memory that a walk may use. It rejects with ReplyError if its keys take more. */
+  readonly memory?: {
+    readonly loadBytesMax: number;
+    pageLoaded(read: object, bytes: number): Promise<void>;
+    readEnded(read: object): void;
+  };
 }
 
 /** What a scanner needs to use the index of names. */
@@ -123,7 +132,7 @@ export class Scanner {
     const budget = budgetOf(Math.max(request.count / KEYS_PER_BUDGET, this.#share() * (isWhole ? WHOLE_BUDGETS : 1)));
     const isTimed = read !== undefined && Number.isFinite(request.count);
     const query = { start, deadUpTo: flushedAt, budget: isTimed ? { ...budget, isLate: read.isLate } : budget };
-    return this.#walk(data, request, query);
+    return this.#walk(data, request, query, options.memory);
   }
 
   /** As `scan`; undefined unless a few point reads are enough. */
@@ -232,6 +241,7 @@ export class Scanner {
     source: RecordSource,
     request: ScanRequest,
     { start, ...query }: Pick<Query, 'at' | 'deadUpTo' | 'budget'> & { readonly start: Uint8Array },
+    memory?: ScanOptions['memory'],
   ): Promise<ScannedRange> {
     const { namespace, count, filter } = request;
     const prefix = prefixOfGlob(filter);
@@ -241,7 +251,20 @@ export class Scanner {
     const select = selectKeys(namespace, namespace, prefix);
     const iterator = new MvccIterator(source, { ...query, range, select, countMax: count });
     const keys: ScannedKey[] = [];
-    for await (const page of iterator) keys.push(...page.map(scannedRecord).filter(({ key }) => request.matches(key)));
+    let bytes = 0;
+    try {
+      for await (const page of iterator) {
+        const found = page.map(scannedRecord).filter(({ key }) => request.matches(key));
+        keys.push(...found);
+        if (memory === undefined) continue;
+        const pageBytes = found.reduce((sum, { key }) => sum + FOUND_KEY_BYTES + key.length, 0);
+        bytes += pageBytes;
+        if (bytes > memory.loadBytesMax) fail(loadTooLarge(memory.loadBytesMax));
+        await memory.pageLoaded(iterator, pageBytes);
+      }
+    } finally {
+      memory?.readEnded(iterator);
+    }
     return { keys, ...this.#extentOf(request, start, iterator.cursor) };
   }
 

@@ -85,7 +85,7 @@ export function newCollectionId(random: Pick<Random, 'bytes'>): string {
   return String.fromCharCode(...random.bytes(COLLECTION_ID_BYTES).map((byte) => byte | 0x80));
 }
 
-/** The most absent elements that a collection remembers before it is fully loaded. */
+/** The number of absent elements beyond which a collection forgets earlier ones. */
 export const ABSENT_MAX = 10_000;
 const ORDER_BYTES = 4;
 /** Memory for an element besides its name and payload: two strings and its entry in the table. */
@@ -297,8 +297,12 @@ export class LargeCollection implements CollectionHead {
   /** Estimated memory of the loaded elements, and of the names of absent ones. */
   get memoryBytes(): number {
     const indexBytes = (this.#expiries?.held.size ?? 0) * INDEXED_BYTES + (this.index?.memoryBytes ?? 0);
-    const absentBytes = this.isFullyLoaded ? 0 : this.#absentBytes + this.#earlierAbsentBytes;
-    return this.#heldBytes + this.#table.size * this.#elementBytes() + indexBytes + absentBytes;
+    return this.#heldBytes + this.#table.size * this.#elementBytes() + indexBytes + this.absentBytes;
+  }
+
+  /** Estimated memory of the names of absent elements. */
+  get absentBytes(): number {
+    return this.isFullyLoaded ? 0 : this.#absentBytes + this.#earlierAbsentBytes;
   }
 
   /** Estimated memory of the collection if it were fully loaded. */
@@ -311,14 +315,9 @@ export class LargeCollection implements CollectionHead {
     return this.index === null ? ELEMENT_BYTES : ELEMENT_BYTES + INDEXED_BYTES;
   }
 
-  /** True if it remembers so many absent elements that it must forget some, or else be fully loaded. */
+  /** True if it remembers so many absent elements that it should forget some. */
   get isForgetful(): boolean {
     return this.#absent !== null && this.#absent.size > ABSENT_MAX;
-  }
-
-  /** True if it is being trimmed, and loading what is left would cost more than the removals did. */
-  get mayRememberMore(): boolean {
-    return isSorted(this.type) && (this.#absent?.size ?? 0) < this.count;
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -33,8 +33,9 @@ export class Pins {
     resident.pinCount++;
   }
 
-  bytesOf(job: Job): number {
-    return this.#byJob.get(job)?.reduce((sum, { resident }) => sum + resident.memoryBytes, 0) ?? 0;
+  bytesOf(job: Job, except?: ResidentKey): number {
+    const pins = this.#byJob.get(job) ?? [];
+    return pins.reduce((sum, { resident }) => sum + (resident === except ? 0 : resident.memoryBytes), 0);
   }
 
   release(job: Job): void {

@@ -36,14 +36,23 @@ export class MemoryBudget {
   overfullBytes = Number.POSITIVE_INFINITY;
   /** The most that a leader spends on one reply, and on the long writes that wait. */
   heldBytesMax = Number.POSITIVE_INFINITY;
-  /** The most that the elements which one request loads may take. More could end the process. */
-  requestBytesMax = Number.POSITIVE_INFINITY;
-  readonly reads = new RunningReads();
+  /** The most that the values or keys which one request loads may take. More could end the process. */
+  loadBytesMax = Number.POSITIVE_INFINITY;
   /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
   readonly tables = new Set<ResidentTable>();
+  readonly #reads = new RunningReads();
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
+  }
+
+  /** A read has loaded a page that is not charged yet. Resolves when it may load the next one. */
+  pageLoaded(read: object, bytes: number): Promise<void> {
+    return this.#reads.add(read, bytes, this.limitBytes);
+  }
+
+  readEnded(read: object): void {
+    this.#reads.end(read);
   }
 
   get isExceeded(): boolean {

@@ -1,17 +1,21 @@
 /**
- * Bounds the memory of the elements that a node is loading. They cannot leave memory before their read has ended, so
+ * Bounds the memory of the elements and keys that a node is loading. They cannot leave memory before their read has ended, so
  * many long reads at once would exhaust the heap.
  *
  * The oldest read always goes on, so that one makes progress. The others pause between two pages while together they
- * have loaded more than the limit.
+ * have loaded more than the limit, unless they are short.
  */
+
+/** A read is short while it has loaded less than this share of a limit. */
+export const SHORT_SHARE = 1 / 64;
+
 export class RunningReads {
   /** The bytes that each read has loaded, oldest first. */
   readonly #bytesByRead = new Map<object, number>();
   #bytes = 0;
-  #nextEnd = Promise.withResolvers<void>();
+  #nextEnd: PromiseWithResolvers<void> = Promise.withResolvers();
 
-  /** The read has loaded a page. Resolves when it may load the next one. `limitBytes` 0 = no limit. */
+  /** Resolves when the read may go on. `limitBytes` 0 = no limit. */
   async add(read: object, bytes: number, limitBytes: number): Promise<void> {
     this.#bytesByRead.set(read, (this.#bytesByRead.get(read) ?? 0) + bytes);
     this.#bytes += bytes;
@@ -20,7 +24,8 @@ export class RunningReads {
 
   #mustPause(read: object, limitBytes: number): boolean {
     const [[oldest, oldestBytes] = [read, 0]] = this.#bytesByRead;
-    return read !== oldest && this.#bytes - oldestBytes > limitBytes;
+    const isShort = (this.#bytesByRead.get(read) ?? 0) < SHORT_SHARE * limitBytes;
+    return !isShort && read !== oldest && this.#bytes - oldestBytes > limitBytes;
   }
 
   end(read: object): void {

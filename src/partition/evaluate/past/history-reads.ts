@@ -22,7 +22,7 @@
  */
 import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import type { PastKey, PastView, ScanPage, ScanRequest } from '../../../commands/framework/view.ts';
-import { fail, historyGone } from '../../../resp/errors.ts';
+import { fail, historyGone, loadTooLarge } from '../../../resp/errors.ts';
 import { CONCURRENT_READS_MAX } from '../../../storage/data/listed-iterator.ts';
 import type { DataStore } from '../../../storage/data/types.ts';
 import { TimedRead } from '../../../storage/data/timed-read.ts';
@@ -66,6 +66,7 @@ const NOW = Number.MAX_SAFE_INTEGER;
 export interface HistoryHost extends EvaluationHost {
   readonly data: DataStore;
   readonly scanner: Scanner;
+  readonly budget: { readonly loadBytesMax: number };
   readonly isActive: boolean;
 }
 
@@ -112,7 +113,7 @@ export class HistoryReads implements PastView {
     const name = nameOf('asOf', at, wanted);
     const newest = this.#results.has(name) ? null : this.#view.reads.newest(wanted.namespace, key);
     if (isAnswer(newest) && newest.version <= at) return liveAt(newest, at);
-    return this.#answer(name, at, (source) => readKeyAt(source, wanted, at));
+    return this.#answer(name, at, (source) => readKeyAt(this.#limited(source), wanted, at));
   }
 
   /**
@@ -134,7 +135,7 @@ export class HistoryReads implements PastView {
       if (missing.length === 0) return found;
     }
     const complete = async (source: PastSource): Promise<readonly (PastKey | undefined)[]> => {
-      const read = await readKeysAt(source, missing, at);
+      const read = await readKeysAt(this.#limited(source), missing, at);
       for (const [i, { position }] of missing.entries()) found[position] = read[i];
       return found;
     };
@@ -243,6 +244,16 @@ export class HistoryReads implements PastView {
         snapshot.release();
       }
     });
+  }
+
+  #limited(source: PastSource): PastSource {
+    const { loadBytesMax } = this.#host.budget;
+    let bytes = 0;
+    const reserve = (added: number): void => {
+      bytes += added;
+      if (bytes > loadBytesMax) fail(loadTooLarge(loadBytesMax));
+    };
+    return { ...source, reserve };
   }
 
   /** Resolves when LevelDB holds everything up to `index`; never resolves if leadership ends first. */

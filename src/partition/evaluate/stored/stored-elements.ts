@@ -62,13 +62,13 @@ export class StoredElements {
   toChange(resident: ResidentKey, name: string, payload: string | undefined): LargeCollection {
     const collection = largeOf(resident);
     keepInOrder(collection);
-    const isStuck = collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex);
-    if (isStuck) {
+    if (collection.isForgetful && !collection.forgetAbsent(resident.changedIndex, this.#host.appliedIndex)) {
       // It may forget the names of deleted elements only when LevelDB has the deletions.
       this.#host.hurryApplier();
       this.#host.prioritizeUpTo(resident.changedIndex);
     }
-    if (isStuck && !collection.mayRememberMore) throw this.#untilLoaded(resident, null);
+    // The names of absent elements may have changed, and the reads below may suspend the request.
+    if (!collection.isFullyLoaded) this.#residents.charge(resident);
     const before = this.get(resident, name);
     // The change itself cannot be suspended half-way.
     if (collection.isOrdered(name) && this.#host.reader.prefetcher.isActive) {

@@ -57,6 +57,7 @@ export async function readKeyAt(source: PastSource, name: KeyName, at: Timestamp
   if (!(live?.value instanceof LargeCollection)) return live;
   const { type, id, seed, state, bytes } = live.value;
   if (bytes > HISTORY_BYTES_MAX) fail(collectionTooLargeThen(HISTORY_BYTES_MAX));
+  source.reserve?.(live.value.fullyLoadedBytes);
   const value = new LargeCollection(type, { id: '', seed, count: 0, bytes: 0, state });
   const range = elementRange(source.slotOf(name.key), id);
   for await (const page of new MvccIterator(source.snapshot, { range, at })) {
@@ -207,6 +208,7 @@ async function pastKeyOf(
 ): Promise<PastKey> {
   const decoded = decodeKeyRecord(payload);
   mustHaveSubrecords(source, decoded, head.at);
+  source.reserve?.(payload.length + decoded.pageCount * PAGE_BYTES);
   const value = decoded.value ?? (await readPagedValue(source.snapshot, { ...head, decoded }));
   return { value, expiresAtMs: decoded.expiresAtMs, lockMark: decoded.lockMark, version: timestamp };
 }

@@ -22,6 +22,8 @@ export interface PastSource {
   readonly state: PartitionState;
   readonly slots: SlotSpan;
   readonly slotOf: (key: string) => Slot;
+  /** Called before a value of this size is loaded. Throws ReplyError if the request may not have that memory. */
+  readonly reserve?: (bytes: number) => void;
 }
 
 /** Records that were committed up to the result were dead at `at`. Throws HistoryGone. */

@@ -1,5 +1,8 @@
-/** Requests that load many elements of collections that are not in memory. */
+/** Requests that load much data that is not in memory. */
 import assert from 'node:assert/strict';
+import { setImmediate } from 'node:timers/promises';
+import { RunningReads } from '../../src/partition/evaluate/cache/running-reads.ts';
+import { ABSENT_MAX } from '../../src/values/collections/large.ts';
 import { TestLeader } from './leader.ts';
 
 const MEMBER_COUNT = 5_000;
@@ -58,12 +61,12 @@ describe('a scan of a collection that is not in memory', () => {
   });
 });
 
-describe('a request that needs more elements than fit into memory', () => {
-  const TOO_LARGE = /^-ERR .* do not fit into the memory/;
+describe('a request that needs more than fits into memory', () => {
+  const TOO_LARGE = /^-ERR the request needs more than \d+ bytes/;
 
   it('is refused at once if it needs a whole collection', async () => {
     const leader = await leaderWith(['s']);
-    leader.budget.requestBytesMax = SET_BYTES / 2;
+    leader.budget.loadBytesMax = SET_BYTES / 2;
     assert.match(await leader.ask('SMEMBERS', 's'), TOO_LARGE);
     assert.equal(collectionOf(leader, 's').heldCount, 0);
     assert.equal(await leader.ask('SISMEMBER', 's', 'm1'), ':1');
@@ -71,15 +74,78 @@ describe('a request that needs more elements than fit into memory', () => {
 
   it('is refused before it has loaded a long range, and a short range is served', async () => {
     const leader = await leaderWith(['l'], 'list');
-    leader.budget.requestBytesMax = SET_BYTES / 4;
+    leader.budget.loadBytesMax = SET_BYTES / 4;
     assert.match(await leader.ask('LRANGE', 'l', '1', '-2'), TOO_LARGE);
     assert.ok(collectionOf(leader, 'l').heldCount < MEMBER_COUNT / 2);
     assert.equal(await leader.ask('RPOP', 'l'), `$5 m${MEMBER_COUNT - 1}`);
   });
 
+  it('is refused although an earlier request has loaded a part of its range', async () => {
+    const leader = await leaderWith(['l'], 'list');
+    leader.budget.loadBytesMax = SET_BYTES / 2;
+    assert.match(await leader.ask('LRANGE', 'l', '1', '2500'), /^\*2500 /);
+    assert.match(await leader.ask('LRANGE', 'l', '1', '-2'), TOO_LARGE);
+  });
+
+  it('is not one that removes very many elements', async () => {
+    const leader = await TestLeader.create();
+    const names = Array.from({ length: 3 * ABSENT_MAX }, (_, i) => `m${i}`);
+    await leader.ask('SADD', 's', ...names);
+    leader.begin();
+    leader.budget.loadBytesMax = SET_BYTES;
+    assert.equal(await leader.ask('SREM', 's', ...names.slice(100)), `:${names.length - 100}`);
+  });
+
+  it('is refused if it lists too many keys, but not if it only passes over them', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('MSET', ...Array.from({ length: 20_000 }, (_, i) => [`k${i}`, '']).flat());
+    leader.begin();
+    leader.budget.loadBytesMax = SET_BYTES;
+    assert.match(await leader.ask('KEYS', '*'), TOO_LARGE);
+    leader.submit('one', ['KEYS', '*k19999']);
+    await untilAnswered(leader, 1);
+    assert.deepEqual(leader.answers, ['one: *1 $6 k19999']);
+  });
+
+  for (const [what, write] of Object.entries({
+    string: ['SET', 'k', 'x'.repeat(SET_BYTES)],
+    collection: ['SADD', 'k', ...Array.from({ length: MEMBER_COUNT }, (_, i) => `m${i}`)],
+  })) {
+    it(`is refused if it reads a ${what} of the past`, async () => {
+      const leader = await TestLeader.create();
+      leader.data.setHistory({ retentionMs: 60_000, heldFloor: 0 });
+      await leader.ask(...write);
+      const at = String(leader.leaderState.view.residents.get(0, 'k').version);
+      await leader.ask('DEL', 'k');
+      leader.budget.loadBytesMax = SET_BYTES / 2;
+      assert.match(await leader.ask('KAHUNA.GET', 'k', 'ASOF', at), TOO_LARGE);
+    });
+  }
+
+  it('does not make the leader load a sorted set in order to store its order', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('ZADD', 'z', ...Array.from({ length: 300 }, (_, i) => [String(i), `m${i}`]).flat());
+    const limits = { ...leader.encodingLimits(), 'zset-max-listpack-entries': 1 };
+    leader.encodingLimits = () => limits;
+    leader.begin();
+    leader.budget.loadBytesMax = 1_000;
+    await leader.ask('ZADD', 'z', '0', 'more');
+    await leader.settle();
+    assert.equal(collectionOf(leader, 'z').heldCount, 1);
+  });
+
+  it('is refused if its strings fit only one at a time', async () => {
+    const leader = await TestLeader.create();
+    const keys = ['a', 'b', 'c', 'd'];
+    for (const key of keys) await leader.ask('SET', key, 'x'.repeat(SET_BYTES));
+    leader.begin();
+    leader.budget.loadBytesMax = 1.5 * SET_BYTES;
+    assert.match(await leader.ask('BITOP', 'OR', 'e', ...keys), TOO_LARGE);
+  });
+
   it('is refused if its collections fit only one at a time, and changes nothing', async () => {
     const leader = await leaderWith(['a', 'b']);
-    leader.budget.requestBytesMax = 1.5 * SET_BYTES;
+    leader.budget.loadBytesMax = 1.5 * SET_BYTES;
     assert.match(await leader.ask('SUNIONSTORE', 'c', 'a', 'b'), TOO_LARGE);
     assert.equal(await leader.ask('EXISTS', 'c'), ':0');
     assert.match(await leader.ask('SMEMBERS', 'b'), /^\*5000 /);
@@ -91,21 +157,33 @@ describe('many requests that load whole collections', () => {
     const keys = Array.from({ length: 10 }, (_, i) => `s${i}`);
     const leader = await leaderWith(keys);
     leader.budget.limitBytes = SET_BYTES / 2;
-    const { reads } = leader.budget;
-    const { add } = reads;
+    const { budget } = leader;
+    const { pageLoaded } = budget;
     let loadingMax = 0;
-    reads.add = (...args) => {
+    budget.pageLoaded = (...args) => {
       const loading = keys.map((key) => collectionOf(leader, key)).filter((set) => set?.isFullyLoaded === false);
       loadingMax = Math.max(
         loadingMax,
         loading.reduce((sum, set) => sum + set.heldCount, 0),
       );
-      return add.apply(reads, args);
+      return pageLoaded.apply(budget, args);
     };
     for (const key of keys) leader.submit(key, ['SMEMBERS', key]);
     await untilAnswered(leader, keys.length);
     for (const answer of leader.answers) assert.match(answer, /^s\d: \*5000 /);
     assert.ok(loadingMax > 0 && loadingMax < 3 * MEMBER_COUNT, `${loadingMax} members`);
+  });
+
+  it('do not hold up a short read', async () => {
+    const reads = new RunningReads();
+    const going = [];
+    for (const [name, bytes] of Object.entries({ oldest: 5_000, long: 2_000, short: 10 }))
+      void reads.add(name, bytes, 1_000).then(() => going.push(name));
+    await setImmediate();
+    assert.deepEqual(going, ['oldest', 'short']);
+    reads.end('oldest');
+    await setImmediate();
+    assert.equal(going.at(-1), 'long');
   });
 });
 
