@@ -3,7 +3,7 @@
  * with the answer of the node that was asked, at its timeout, with its link, or when its owner aborts it. An answer
  * that arrives after that is ignored. A request is never repeated.
  */
-import { Alarm } from '../base/alarm.ts';
+import { Alarm } from '../base/time/alarm.ts';
 import type { NodeId } from '../base/ids.ts';
 import { NumberMap } from '../base/maps/number-map.ts';
 import type { MessageSpec } from './message-table.ts';

@@ -7,7 +7,7 @@ import type { LookupAddress } from 'node:dns';
 import { isIP } from 'node:net';
 import { KahunaError, messageOf } from '../base/errors.ts';
 import type { Timers } from '../base/platform.ts';
-import { within } from '../base/timeouts.ts';
+import { within } from '../base/time/timeouts.ts';
 
 /** Time to wait for a look-up, in ms, with and without known addresses. The look-up goes on, for the next use. */
 export const KNOWN_WAIT_MS = 250;

@@ -2,7 +2,7 @@
  * The alarm under virtual time: the times at which it rings, and the number of timers that it needs.
  */
 import { strict as assert } from 'node:assert';
-import { Alarm } from '../../src/base/alarm.ts';
+import { Alarm } from '../../src/base/time/alarm.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 
 class Bench {

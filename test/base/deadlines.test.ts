@@ -1,7 +1,7 @@
 /** The heap of deadlines, against a map. */
 import { strict as assert } from 'node:assert';
 import * as fc from 'fast-check';
-import { Deadlines } from '../../src/base/deadlines.ts';
+import { Deadlines } from '../../src/base/time/deadlines.ts';
 
 describe('deadlines', () => {
   it('return exactly the due items, the earliest first, however they were set and removed', async () => {

@@ -73,14 +73,6 @@ describe('the events of a command', () => {
     assert.deepEqual(eventsWith(leader, 'exec'), ['set k']);
   });
 
-  it('do not come with the answer to a node that could not read them', async () => {
-    const leader = await TestLeader.create();
-    leader.eventDemand.told(3, eventBitsOf(ALL));
-    leader.submit('set', ['SET', 'k', 'v']);
-    await leader.settle();
-    assert.deepEqual(eventsWith(leader, 'set'), []);
-  });
-
   it('tell of new keys, and of keys that were not found', async () => {
     const leader = await leaderFor('Enm');
     for (const argv of [

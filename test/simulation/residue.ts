@@ -3,7 +3,7 @@
  * each run has left. It needs a process of its own, because the objects of other tests would be counted too.
  */
 import { queryObjects } from 'node:v8';
-import { Alarm } from '../../src/base/alarm.ts';
+import { Alarm } from '../../src/base/time/alarm.ts';
 import { WriteMark } from '../../src/cluster/work.ts';
 import { KeepAlive } from '../../src/cluster/members/keep-alive.ts';
 import { ClusterNode } from '../../src/cluster/node/cluster-node.ts';

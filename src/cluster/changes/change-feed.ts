@@ -8,7 +8,7 @@
 import type { Timestamp } from '../../base/ids.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, TimerHandle, Timers } from '../../base/platform.ts';
-import { within } from '../../base/timeouts.ts';
+import { within } from '../../base/time/timeouts.ts';
 import { databaseSwapped, fail, mustNotBeFuture, tryAgain } from '../../resp/errors.ts';
 import type { ChangeFeed, FeedPage, FeedRequest, KeyChange, KeyChanges } from '../api.ts';
 import type { GroupCalls } from '../requests/group-calls.ts';

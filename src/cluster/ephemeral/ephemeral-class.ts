@@ -7,7 +7,7 @@
  * node that restarts comes back like one that has lost its disk (raft/amnesia.ts). A cluster that never uses the class
  * has no such group, and sends no message about it.
  */
-import type { Alarm } from '../../base/alarm.ts';
+import type { Alarm } from '../../base/time/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { EphemeralView } from '../../commands/framework/view.ts';
 import type { Replica } from '../../partition/replica/replica.ts';

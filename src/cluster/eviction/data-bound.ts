@@ -24,7 +24,7 @@
  *
  * Hot path: `mustHaveRoom` is one comparison below the bound, and `changed` runs for each change while there is one.
  */
-import { Alarm } from '../../base/alarm.ts';
+import { Alarm } from '../../base/time/alarm.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import { type LockKeys, lockKeysOf } from '../../commands/locks/lock-keys.ts';

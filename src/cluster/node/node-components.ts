@@ -2,7 +2,7 @@
  * Builds the components of a node, in stages. A stage gets the earlier components that it uses, and a callback for
  * each thing that it needs of a later one. Components learn of a new or lost link in the order of their creation.
  */
-import { Alarm } from '../../base/alarm.ts';
+import { Alarm } from '../../base/time/alarm.ts';
 import type { GroupId } from '../../base/ids.ts';
 import { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { EphemeralClass, type EphemeralHost } from '../ephemeral/ephemeral-class.ts';

@@ -2,7 +2,7 @@
  * The inputs from which a node of the cluster is built: platform, stores, topology and settings.
  */
 import type { Pacer } from '../../base/pacer.ts';
-import type { Alarm } from '../../base/alarm.ts';
+import type { Alarm } from '../../base/time/alarm.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';

@@ -1,5 +1,5 @@
 /** Connects a replica to the components of its node. */
-import type { Alarm } from '../../base/alarm.ts';
+import type { Alarm } from '../../base/time/alarm.ts';
 import { METADATA_GROUP } from '../../base/ids.ts';
 import type { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { ApplyPace } from '../../partition/replica/apply-pace.ts';

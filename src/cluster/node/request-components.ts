@@ -1,5 +1,5 @@
 /** Creates the components that take requests to the leaders of their keys, and messages and changes to subscribers. */
-import type { Alarm } from '../../base/alarm.ts';
+import type { Alarm } from '../../base/time/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, Term } from '../../base/ids.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';

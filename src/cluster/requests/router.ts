@@ -11,7 +11,7 @@
  * Leaders keep answers for the retry window. But if this machine was suspended, that window ends too late here,
  * and leaders may have dropped the answers. So writes from before the suspension are not repeated.
  */
-import type { Alarm } from '../../base/alarm.ts';
+import type { Alarm } from '../../base/time/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import { pooledCopy } from '../../base/buffer-piece.ts';
 import type { GroupId, LogIndex, NodeId, Term } from '../../base/ids.ts';

@@ -36,6 +36,7 @@ import { parseInt64 } from '../../values/integer.ts';
 import { DATABASE_COUNT, EPHEMERAL_DATABASE, type Namespace } from '../../values/value.ts';
 import { ANSWER_BYTES_MAX } from '../framework/answer-size.ts';
 import { Args } from '../framework/args.ts';
+import { runOrSuspend } from '../framework/call.ts';
 import { CHECKED_FROM_BYTES, wireBytesOf } from '../framework/request-size.ts';
 import { acceptsArguments, type DataCommand } from '../framework/spec.ts';
 import { mustHaveHeadroom, mustHaveHeadroomToGoOn } from '../framework/capacity.ts';
@@ -56,7 +57,6 @@ import { ReadKeys } from './read-keys.ts';
 import { type CommandCounter, CommandLookup, type NodeCommand, type ScriptEntry } from './script-lookup.ts';
 import { writtenName } from './sender.ts';
 import { type Steps, Unfinished } from '../framework/steps.ts';
-import { runOrSuspend } from '../framework/suspendable.ts';
 import { NotResident, type RunningScript, type ScriptKind, type View } from '../framework/view.ts';
 import { FIRST_KEY, type Script } from './script-request.ts';
 

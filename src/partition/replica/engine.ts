@@ -11,7 +11,7 @@
  * There are also two timers for all replicas: one for Raft ticks, and one for all work that falls due with time (waits,
  * expiry, deadlines, checkpoints, old versions). The second one is only set when something asks for it.
  */
-import { Alarm } from '../../base/alarm.ts';
+import { Alarm } from '../../base/time/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';

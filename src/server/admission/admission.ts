@@ -14,7 +14,7 @@
  *
  * Hot path (bench: compat/bench, SET): while nobody waits, a request costs a few comparisons and no allocation.
  */
-import { Alarm } from '../../base/alarm.ts';
+import { Alarm } from '../../base/time/alarm.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import type { Cluster } from '../../cluster/api.ts';
 import { errorOf, type Reply } from '../../resp/reply.ts';

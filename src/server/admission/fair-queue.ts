@@ -4,7 +4,7 @@
  * A member that was idle must not save up credit without bound. So it enters with at least the service of the last
  * member that had its turn, less a head start that puts it before all members that were waiting all the time.
  */
-import { Deadlines } from '../../base/deadlines.ts';
+import { Deadlines } from '../../base/time/deadlines.ts';
 
 export class FairQueue<T extends object> {
   readonly #headStart: number;

@@ -5,7 +5,7 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
-import { within } from '../../base/timeouts.ts';
+import { within } from '../../base/time/timeouts.ts';
 import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { ClusterReader, type ReadCluster } from './cluster-reader.ts';

@@ -1,7 +1,7 @@
 /** The registry of this node's client sessions, by id, and the operations on several of them. */
 import type { NodeId } from '../../base/ids.ts';
 import type { Connection } from '../../base/platform.ts';
-import { Waiters } from '../../base/timeouts.ts';
+import { Waiters } from '../../base/time/timeouts.ts';
 import { hasHeadroom } from '../access/logins.ts';
 import { recheck } from '../access/session-access.ts';
 import type { Users } from '../access/users.ts';

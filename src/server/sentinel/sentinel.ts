@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { TimerHandle } from '../../base/platform.ts';
-import { Waiters } from '../../base/timeouts.ts';
+import { Waiters } from '../../base/time/timeouts.ts';
 import { hasMajority, type NodeDescription } from '../../cluster/status.ts';
 import type { ServerContext } from '../context.ts';
 import { SENTINEL_DISCONNECT_MS, SENTINEL_GRACE_MS, SENTINEL_SWITCHOVER_MS } from '../limits.ts';

@@ -1,5 +1,5 @@
 /** INFO: chooses the sections and joins them. */
-import { within } from '../../base/timeouts.ts';
+import { within } from '../../base/time/timeouts.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
 import { VerbatimReply } from '../../resp/reply.ts';

@@ -5,7 +5,7 @@
  * is: while the connection is open and runs commands, each of its leases is trusted. An alarm closes it when a lease is
  * overdue. After a pause of the process, input may be handled before that alarm, so each command checks too.
  */
-import { Alarm } from '../../base/alarm.ts';
+import { Alarm } from '../../base/time/alarm.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Platform } from '../../base/platform.ts';
 import type { LeaseName } from '../../commands/locks/keepalive.ts';

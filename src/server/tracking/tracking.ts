@@ -19,7 +19,7 @@
 import type { GroupId, NodeId, Timestamp } from '../../base/ids.ts';
 import type { Timers } from '../../base/platform.ts';
 import { slotOfKey } from '../../base/slots.ts';
-import { Waiters } from '../../base/timeouts.ts';
+import { Waiters } from '../../base/time/timeouts.ts';
 import type { ChangeListener, Cluster, KeyChange } from '../../cluster/api.ts';
 import { keyIndicesIfValid } from '../../commands/framework/key-indices.ts';
 import type { ScriptReads } from '../../commands/framework/publication.ts';

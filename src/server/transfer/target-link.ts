@@ -4,7 +4,7 @@
  */
 import { codeOf } from '../../base/errors.ts';
 import type { Connection, ListenOptions, Network, TimerHandle, Timers } from '../../base/platform.ts';
-import { Waiters } from '../../base/timeouts.ts';
+import { Waiters } from '../../base/time/timeouts.ts';
 import { encodeReply } from '../../resp/encode.ts';
 import { fail } from '../../resp/errors.ts';
 import type { ErrorReply } from '../../resp/reply.ts';

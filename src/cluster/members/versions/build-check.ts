@@ -10,7 +10,7 @@ import { messageOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/log.ts';
 import { sleep } from '../../../base/pause.ts';
 import type { Connection, Platform } from '../../../base/platform.ts';
-import { within } from '../../../base/timeouts.ts';
+import { within } from '../../../base/time/timeouts.ts';
 import { Channel } from '../../../transport/channel.ts';
 import { type Purpose, PURPOSES } from '../../../transport/handshake.ts';
 import { CLOSE_GRACE_MS } from '../../../transport/limits.ts';

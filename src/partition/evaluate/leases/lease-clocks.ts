@@ -21,7 +21,7 @@
  * A transaction that has locked a key stops the clock in that namespace only (records/key-locks.ts). So does one
  * that its coordinator reports as under way (noticed-renewals.ts).
  */
-import { Deadlines } from '../../../base/deadlines.ts';
+import { Deadlines } from '../../../base/time/deadlines.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { EXAMINED_KEYS_MAX, leaseWrites } from '../../../commands/locks/renewals.ts';
 import { callsOf, type Job } from '../job.ts';

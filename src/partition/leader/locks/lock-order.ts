@@ -16,7 +16,7 @@
  * - During the first PLACE_KEPT_MS of a term, the leader notes a key in `#places` before it writes the queue of that
  *   key. So the queue in the record of any other key is that of an earlier leader.
  */
-import { Deadlines } from '../../../base/deadlines.ts';
+import { Deadlines } from '../../../base/time/deadlines.ts';
 import type { View } from '../../../commands/framework/view.ts';
 import { KEEPS_PLACE } from '../../../commands/locks/grants.ts';
 import { findLock, putLock } from '../../../commands/locks/lock-tokens.ts';

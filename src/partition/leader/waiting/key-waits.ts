@@ -10,7 +10,7 @@
  * swap of databases, the end of a transaction's lock or reservation, the lapse of a lock, or a departure from a lock's
  * queue.
  */
-import { Deadlines } from '../../../base/deadlines.ts';
+import { Deadlines } from '../../../base/time/deadlines.ts';
 import { Queue } from '../../../base/queue.ts';
 import type { Condition, KeyWaiter } from '../../../commands/framework/view.ts';
 import { isCollection } from '../../../values/codec.ts';

@@ -8,7 +8,7 @@
  * Invariant: nothing is evaluated here. A request that may continue is handed to the scheduler, so any code may end a
  * wait, also within an evaluation or a background task.
  */
-import { Deadlines } from '../../../base/deadlines.ts';
+import { Deadlines } from '../../../base/time/deadlines.ts';
 import { TransientMap } from '../../../base/maps/transient-map.ts';
 import { PIPELINE_STOPPED, WRONG_PARTITION } from '../../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../../resp/reply.ts';

@@ -2,8 +2,8 @@
  * Items by the time at which they are due: a binary heap with one node per item. Finding the due items costs nothing
  * for those that are not due.
  */
-import { mustExist } from './assert.ts';
-import { TransientMap } from './maps/transient-map.ts';
+import { mustExist } from '../assert.ts';
+import { TransientMap } from '../maps/transient-map.ts';
 
 interface Node<T> {
   readonly item: T;

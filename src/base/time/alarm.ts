@@ -7,7 +7,7 @@
  *
  * Hot path: `at` runs for requests; while an earlier ring is due it costs one comparison.
  */
-import type { Clock, TimerHandle, Timers } from './platform.ts';
+import type { Clock, TimerHandle, Timers } from '../platform.ts';
 
 export class Alarm {
   readonly #platform: { readonly clock: Clock; readonly timers: Timers };

@@ -1,6 +1,6 @@
 /** Waits that end after a time limit. */
-import { rethrowIfBug } from './assert.ts';
-import type { Timers } from './platform.ts';
+import { rethrowIfBug } from '../assert.ts';
+import type { Timers } from '../platform.ts';
 
 /** The outcome of `work`, or `late` if it takes longer than `ms`. The work then goes on, but only its bugs are reported. */
 export function within<T, const Late>(
