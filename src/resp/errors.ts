@@ -183,7 +183,7 @@ export const remoteCollectionTooLarge = (bytesMax: number): ErrorReply =>
 export const loadTooLarge = (bytesMax: number): ErrorReply =>
   error(
     `ERR the request needs more than ${bytesMax} bytes of the leader's memory; ` +
-      'nothing was applied. Read in parts, for example with SCAN, HSCAN or LRANGE',
+      'read in parts, for example with SCAN, HSCAN or LRANGE',
   );
 export const heldWritesTooLarge = (bytesMax: number): ErrorReply =>
   error(

@@ -66,7 +66,8 @@ describe('a request that needs more than fits into memory', () => {
 
   it('is refused at once if it needs a whole collection', async () => {
     const leader = await leaderWith(['s']);
-    leader.budget.loadBytesMax = SET_BYTES / 2;
+    // The members alone would fit.
+    leader.budget.loadBytesMax = SET_BYTES;
     assert.match(await leader.ask('SMEMBERS', 's'), TOO_LARGE);
     assert.equal(collectionOf(leader, 's').heldCount, 0);
     assert.equal(await leader.ask('SISMEMBER', 's', 'm1'), ':1');
@@ -141,6 +142,20 @@ describe('a request that needs more than fits into memory', () => {
     leader.begin();
     leader.budget.loadBytesMax = 1.5 * SET_BYTES;
     assert.match(await leader.ask('BITOP', 'OR', 'e', ...keys), TOO_LARGE);
+  });
+
+  it('is not one that reads many small parts of long strings', async () => {
+    const leader = await TestLeader.create();
+    const keys = Array.from({ length: 10 }, (_, i) => `k${i}`);
+    for (const key of keys) await leader.ask('SET', key, 'x'.repeat(10 * SET_BYTES));
+    leader.begin();
+    leader.budget.loadBytesMax = 30 * SET_BYTES;
+    leader.submitTransaction(
+      'exec',
+      keys.map((key) => ['GETRANGE', key, '0', '1000000']),
+    );
+    await untilAnswered(leader, 1);
+    assert.match(leader.answers[0].slice(0, 100), /^exec: \*10 /);
   });
 
   it('is refused if its collections fit only one at a time, and changes nothing', async () => {

@@ -14,11 +14,12 @@ import { bareId } from '../../base/subrecord-ids.ts';
 import type { ElementPage, WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { loadTooLarge, tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
-import { LargeCollection } from '../../values/collections/large.ts';
+import { INDEXED_BYTES, LargeCollection } from '../../values/collections/large.ts';
 import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { unloadedBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
@@ -108,8 +109,7 @@ export class DiskReads implements JobHolder {
       case 'key':
         return this.#loadKey(need.name, job);
       case 'pages':
-        // A job that keeps asking would be evaluated again for each range.
-        return this.#loadPages(need.name, job.loads > RANGE_ROUNDS_MAX ? ALL_BYTES : need.bytes, job);
+        return this.#loadPages(need.name, need.bytes, job);
       case 'elements':
         return this.#loadElements(need.name, need.wanted, job);
       case 'read':
@@ -158,10 +158,13 @@ export class DiskReads implements JobHolder {
   }
 
   /** Loads pages of a long string, which stay in memory until the job is done. */
-  async #loadPages({ namespace, key }: KeyName, bytes: ByteRange, job: Job): Promise<void> {
+  async #loadPages({ namespace, key }: KeyName, wanted: ByteRange, job: Job): Promise<void> {
     const { evaluator, waitTable } = this.#parts;
     const resident = evaluator.view.residents.get(namespace, key);
-    if (resident === undefined) return;
+    if (resident?.value === undefined) return;
+    // A job that keeps asking would be evaluated again for each range. Half of its memory stays for its other strings.
+    const isWhole = job.loads > RANGE_ROUNDS_MAX && 2 * unloadedBytes(resident.value) <= this.#bytesLeftFor(job);
+    const bytes = isWhole ? ALL_BYTES : wanted;
     resident.pinCount++;
     try {
       await this.#once(`${bytes.start} ${bytes.end} ${namespace} ${key}`, () => this.#readPages(resident, bytes));
@@ -296,8 +299,8 @@ export class DiskReads implements JobHolder {
   }
 
   async #loadAll(source: ElementLoad, collection: LargeCollection): Promise<void> {
-    // Without its order, a partly loaded sorted set would serve no range.
-    source.expect(collection.fullyLoadedBytes);
+    // The load sets NO_ORDER, which counts as an index. If it ended early, a sorted set would serve no range.
+    source.expect(collection.fullyLoadedBytes + (collection.index === null ? collection.count * INDEXED_BYTES : 0));
     if (!source.isTooLarge) await this.#once(collection, () => this.#complete(source, collection));
   }
 

@@ -93,7 +93,7 @@ const ELEMENT_BYTES = 72;
 /** The same in a SortedTable, which has no buckets. Measured: 51 to 56. */
 const SORTED_ELEMENT_BYTES = 56;
 /** Memory for an element in an index. */
-const INDEXED_BYTES = 24;
+export const INDEXED_BYTES = 24;
 /** Memory for a remembered absent element besides its name. */
 const ABSENT_BYTES = 48;
 
