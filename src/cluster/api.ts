@@ -186,9 +186,9 @@ export interface PartitionCalls {
   killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply>;
   /**
    * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
-   * everything that is requested after the answer.
+   * everything that is requested after the answer. It is current when `onChosen` is called, which may be long before.
    */
-  timestamp(): Promise<Timestamp>;
+  timestamp(onChosen?: () => void): Promise<Timestamp>;
   /** The latest time of any partition: greater timestamps lie in the future. */
   latestTimestamp(): Promise<Timestamp>;
   /** Oldest timestamp as of which every key can be read at the current leaders. */
@@ -355,7 +355,7 @@ export interface Cluster {
   waitForReplicas(session: WriteMark, count: number, timeoutMs: number): Promise<number>;
   readonly calls: PartitionCalls;
   /** As `calls.timestamp`, and everything can be read as of this timestamp or later for `keepMs`. */
-  keptTimestamp(keepMs: number): Promise<Timestamp>;
+  keptTimestamp(keepMs: number, onChosen: () => void): Promise<Timestamp>;
   /** The past timestamps that this node can read. */
   readonly historyReport: HistoryReport;
   readonly holds: HoldsApi;

@@ -350,7 +350,8 @@ export class MemoryCluster implements Cluster {
     return this.timestamp();
   }
 
-  keptTimestamp(): Promise<Timestamp> {
+  keptTimestamp(_keepMs: number, onChosen: () => void): Promise<Timestamp> {
+    onChosen();
     return this.timestamp();
   }
 

@@ -213,6 +213,18 @@ describe('a lease that a transaction takes', () => {
       });
     }
   }
+
+  it('is not shortened by a slow beginning of a snapshot', async () => {
+    const world = new SmallCluster({ values: { partitions: 4, 'version-retention': 3_600_000 }, syncMs: 100 });
+    await world.ready(await world.start('n1'));
+    const client = await world.client('n1');
+    await client.call('KAHUNA.TX', 'BEGIN', 'SNAPSHOT');
+    const endMs = world.time.monotonicMs() + 60_000;
+    await client.call('SET', 'job', 'holder', 'NX', 'PX', '60000');
+    await client.call('KAHUNA.TX', 'COMMIT');
+    const shortByMs = endMs - (await client.call('PTTL', 'job')) - world.time.monotonicMs();
+    assert.ok(shortByMs <= 1, `${shortByMs} ms short`);
+  });
 });
 
 describe('locks in a snapshot transaction', () => {

@@ -234,8 +234,8 @@ export class ClusterNode implements Cluster {
     return this.#requests.unblock(work, how);
   }
 
-  keptTimestamp(keepMs: number): Promise<Timestamp> {
-    return this.#components.snapshotHolds.keep(keepMs, () => this.calls.timestamp());
+  keptTimestamp(keepMs: number, onChosen: () => void): Promise<Timestamp> {
+    return this.#components.snapshotHolds.keep(keepMs, () => this.calls.timestamp(onChosen));
   }
 
   get historyReport(): HistoryReport {

@@ -104,8 +104,9 @@ export class GroupCalls {
    * Later requests must get a later timestamp everywhere, so partitions whose time is behind advance to this one,
    * durably.
    */
-  async timestamp(): Promise<Timestamp> {
+  async timestamp(onChosen?: () => void): Promise<Timestamp> {
     const at = await this.latestTimestamp();
+    onChosen?.();
     await this.pass(at);
     return at;
   }

@@ -130,7 +130,7 @@ export class Attempt {
     participant.nowMs = fetched.nowMs;
     participant.heardMs = heardMs;
     if (fetched.term !== participant.closed?.term) this.isOfOneSnapshot = false;
-    this.view.source.heard(fetched.nowMs, fetched.wallMs);
+    this.view.source.heard(fetched.nowMs, fetched.wallMs, heardMs);
     for (let i = 0; i < names.length; i++) {
       const object = mustExist(fetched.objects[i], 'a leader answers for each key');
       if (changeOf(object) > (participant.closed?.timestamp ?? 0)) this.isOfOneSnapshot = false;

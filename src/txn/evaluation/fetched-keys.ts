@@ -33,6 +33,7 @@ import {
 } from '../../partition/records/transaction-parts.ts';
 import { fail, notAcrossPartitions, remoteCollectionTooLarge } from '../../resp/errors.ts';
 import { blobSize, type ValueBlob } from '../../values/blob.ts';
+import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { type LargeCollection, fitted } from '../../values/collections/large.ts';
 import { Lock } from '../../values/locks/lock.ts';
 import type { Namespace } from '../../values/value.ts';
@@ -119,8 +120,8 @@ export class FetchedKeys implements KnownKeys {
   readonly #copiedBytesMax: number;
   #nowMs = 0;
   #wallMs = 0;
-  /** The monotonic time that `advance` has reached; null if a partition has reported its time since. */
-  #heardAtMs: number | null = null;
+  /** The monotonic time that corresponds to `#nowMs`; null unless the transaction is interactive. */
+  #advancedToMs: number | null = null;
   /** Time that has passed between commands, ms. */
   #passedMs = 0;
   #timestamp: Timestamp = 0;
@@ -340,13 +341,14 @@ export class FetchedKeys implements KnownKeys {
 
   /**
    * True if one of the keys had ended for this transaction but not for `now`, which has fetched them again. A key has
-   * ended if it is absent at the transaction's read timestamp; a lock, if a grant has lapsed. Clocks differ.
+   * ended if it is absent or has expired by the transaction's time; a lock, if a grant has lapsed. Clocks differ.
    */
   hasSeenEndOf(names: readonly KeyName[], now: FetchedKeys): boolean {
     return names.some((name) => {
       const value = now.objectAt(name)?.value;
       if (!this.has(name) || value === undefined) return false;
-      if (this.objectAt(name) === null) return true;
+      const own = this.objectAt(name);
+      if (own === null || hasFieldExpired(own.expiresAtMs, this.nowOf(name.namespace, name.key))) return true;
       if (!(value instanceof Lock)) return false;
       const seen = value.grantsAt(leaseTimeOf(this, name.namespace, name.key));
       return seen.length < value.grantsAt(leaseTimeOf(now, name.namespace, name.key)).length;
@@ -357,11 +359,11 @@ export class FetchedKeys implements KnownKeys {
   // Time
 
   /** Records the time of the partition that an object comes from, and its leader's wall clock, ms. */
-  heard(nowMs: number, wallMs: number): void {
+  heard(nowMs: number, wallMs: number, monotonicMs?: number): void {
+    const isStopped = this.stoppedForMs !== null && this.#wallMs !== 0;
+    if (!isStopped && this.#advancedToMs !== null && monotonicMs !== undefined) this.#passUntil(monotonicMs);
     this.#nowMs = Math.max(this.#nowMs, this.stopped(nowMs));
-    if (this.stoppedForMs !== null && this.#wallMs !== 0) return;
-    this.#wallMs = wallMs;
-    this.#heardAtMs = null;
+    if (!isStopped) this.#wallMs = wallMs;
   }
 
   /** A time that a partition reports now, as it was when the time of the transaction stopped. */
@@ -372,14 +374,17 @@ export class FetchedKeys implements KnownKeys {
   /** The next command of the same transaction runs at this monotonic time (ms). */
   advance(monotonicMs: number): void {
     this.#timestamp = 0;
-    if (this.#heardAtMs !== null && this.#nowMs !== 0) {
-      const passedMs = Math.max(0, Math.floor(monotonicMs - this.#heardAtMs));
-      this.#nowMs += passedMs;
-      this.#wallMs += passedMs;
-      this.#passedMs += passedMs;
-      // The fraction is kept, or commands in quick succession would stop the clock.
-      this.#heardAtMs += passedMs;
-    } else this.#heardAtMs = monotonicMs;
+    this.#passUntil(monotonicMs);
+  }
+
+  #passUntil(monotonicMs: number): void {
+    if (this.#advancedToMs === null || this.#nowMs === 0) this.#advancedToMs = monotonicMs;
+    // The fraction is kept for later, or commands in quick succession would stop the clock.
+    const passedMs = Math.max(0, Math.floor(monotonicMs - this.#advancedToMs));
+    this.#advancedToMs += passedMs;
+    this.#nowMs += passedMs;
+    this.#wallMs += passedMs;
+    this.#passedMs += passedMs;
   }
 
   get timestamp(): Timestamp {

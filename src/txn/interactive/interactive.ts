@@ -59,6 +59,8 @@ export interface TransactionOptions {
   readonly isolation: 'serializable' | 'snapshot';
   /** The read timestamp; 0 = the present, for a serializable transaction. */
   readonly timestamp: Timestamp;
+  /** The monotonic time at which the timestamp was current. Default: when the transaction begins. */
+  readonly timestampAtMs?: number;
   readonly isReadOnly: boolean;
   /** The server rolls back after this time, ms. */
   readonly timeoutMs: number;
@@ -108,9 +110,11 @@ export class InteractiveTransaction {
     if (options.mode === 'pessimistic') this.#view.source.changeable = 'present';
     if (options.timestamp !== 0) {
       const timestampMs = msOfTimestamp(options.timestamp);
-      this.#view.source.heard(timestampMs, timestampMs + steady(host.clock.wallMs() - timestampMs, 0));
-      // No fetch tells a snapshot the time, so its clock runs from here.
-      this.#view.source.advance(host.clock.monotonicMs());
+      const { timestampAtMs = host.clock.monotonicMs() } = options;
+      const wallMs = host.clock.wallMs() - Math.floor(host.clock.monotonicMs() - timestampAtMs);
+      this.#view.source.heard(timestampMs, timestampMs + steady(wallMs - timestampMs, 0));
+      // No fetch tells a snapshot the time, so its clock runs from its timestamp.
+      this.#view.source.advance(timestampAtMs);
     }
     this.#attempt = twoPhase.begin(this.#view, {
       sessionMark: mark,

@@ -125,12 +125,16 @@ function open(session: Session, options: Options): Reply {
 
 /** Opens the transaction at the current timestamp, or at that of ASOF, which must be in the past. */
 async function openAtTimestamp(session: Session, options: Options): Promise<Reply> {
-  const { cluster } = session.context;
+  const { cluster, platform } = session.context;
   const isPresent = options.timestamp === 0;
-  const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs) : cluster.calls.timestamp());
+  let timestampAtMs = 0;
+  const onChosen = (): void => {
+    timestampAtMs = platform.clock.monotonicMs();
+  };
+  const now = await (isPresent ? cluster.keptTimestamp(options.timeoutMs, onChosen) : cluster.calls.timestamp());
   mustNotBeFuture(options.timestamp, now);
   if (session.isClosed) return null;
-  return open(session, isPresent ? { ...options, timestamp: now } : options);
+  return open(session, isPresent ? { ...options, timestamp: now, timestampAtMs } : options);
 }
 
 function mustBeOpen(session: Session): OpenTransaction {
