@@ -13,6 +13,8 @@ import { answerOf } from './waiting.ts';
 const TRUSTED_SHARE = 0.9;
 /** Four renewals fit into the trusted time, so three may fail. */
 export const RENEWAL_SHARE = 0.2;
+/** Timers stand still while the machine is suspended, so the clocks are also read at this interval. */
+const CHECK_MS = 250;
 
 /** One owner's commands for one lock or permit. Each may reach the server more than once. */
 export interface Grant {
@@ -37,7 +39,7 @@ export function startStopwatch(): Stopwatch {
 export class Lease {
   readonly #grant: Grant;
   readonly #controller = new AbortController();
-  readonly #renewals: NodeJS.Timeout;
+  #renewal: NodeJS.Timeout | undefined;
   #expiry: NodeJS.Timeout | undefined;
   /** Started before the latest confirmed command was sent. */
   #ageMs: Stopwatch;
@@ -48,9 +50,8 @@ export class Lease {
   constructor(grant: Grant, ageMs: Stopwatch) {
     this.#grant = grant;
     this.#ageMs = ageMs;
-    // A renewal does not wait for the one before it, which may never be answered.
-    this.#renewals = setInterval(() => void this.#renew(), grant.ttlMs * RENEWAL_SHARE);
-    this.#setExpiry();
+    this.#renewLater(ageMs());
+    this.#watchExpiry();
   }
 
   /**
@@ -74,6 +75,15 @@ export class Lease {
     return this.#released;
   }
 
+  /** A renewal does not wait for the one before it, which may never be answered. */
+  #renewLater(passedMs = 0): void {
+    const delayMs = Math.max(0, this.#grant.ttlMs * RENEWAL_SHARE - passedMs);
+    this.#renewal = setTimeout(() => {
+      this.#renewLater();
+      void this.#renew();
+    }, delayMs);
+  }
+
   async #renew(): Promise<void> {
     if (this.#isOver()) return;
     const ageMs = startStopwatch();
@@ -89,7 +99,7 @@ export class Lease {
     if (this.#isOver() || ageMs() > this.#ageMs()) return;
     this.#ageMs = ageMs;
     this.#failure = undefined;
-    this.#setExpiry();
+    this.#watchExpiry();
   }
 
   #isOver(): boolean {
@@ -100,9 +110,10 @@ export class Lease {
     return this.#grant.ttlMs * TRUSTED_SHARE - this.#ageMs();
   }
 
-  #setExpiry(): void {
+  #watchExpiry(): void {
     clearTimeout(this.#expiry);
-    this.#expiry = setTimeout(() => this.#expire(), Math.max(0, this.#leftMs()));
+    if (this.#isOver()) return;
+    this.#expiry = setTimeout(() => this.#watchExpiry(), Math.min(CHECK_MS, Math.ceil(this.#leftMs())));
   }
 
   #expire(): void {
@@ -110,7 +121,7 @@ export class Lease {
   }
 
   #end(reason: KahunaError): void {
-    clearInterval(this.#renewals);
+    clearTimeout(this.#renewal);
     clearTimeout(this.#expiry);
     this.#controller.abort(reason);
   }

@@ -87,6 +87,24 @@ describe('client: a lease of 1000 ms', () => {
     );
   });
 
+  it('fires a signal that was handed out soon after a suspended machine resumes', async () => {
+    const { signal } = new Lease({ ...grant, ttlMs: 3_600_000 }, startStopwatch());
+    await passTo(1000);
+    wallMs += 3_600_000;
+    await passTo(1250);
+    assert.equal(signal.reason?.code, 'LOST');
+  });
+
+  it('is first renewed at the usual age, also if it was acquired a while ago', async () => {
+    const ageMs = startStopwatch();
+    await passTo(150);
+    void new Lease(grant, ageMs);
+    await passTo(200);
+    assert.equal(renewals.length, 1);
+    await passTo(400);
+    assert.equal(renewals.length, 2);
+  });
+
   it('is renewed before use if it was granted after a long wait', async () => {
     const slowly = async () => (monotonicMs += 5000) > 0;
     const take = (renew: () => Promise<boolean>) =>
