@@ -52,7 +52,7 @@ export interface RestoreFlags extends Omit<RestoreOptions, 'directory' | 'signal
 
 export async function create(call: Invocation, server: RedisOptions, flags: CreateFlags): Promise<void> {
   const target = await targetOf(call);
-  const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.from };
+  const options = { isIncremental: flags.incremental === true, bytesPerSecond: flags.rate, at: flags.at?.to };
   const facts = factsOf(await withSource(server, contextOf(call), (source) => createBackup(source, target, options)));
   call.print(`Created ${facts.id}: ${kindOf(facts)}, ${facts.keys} keys, ${sizeOf(facts)}.`, facts);
 }

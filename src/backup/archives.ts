@@ -6,6 +6,7 @@
 import type { Timestamp } from '../base/ids.ts';
 import type { Interval } from '../partition/records/backup/change-cursor.ts';
 import { decodeChange } from '../partition/records/backup/changes.ts';
+import { chainOf, verifyBackup } from './catalog.ts';
 import { type Manifest, timeOf } from './manifest.ts';
 import { hasFiles, type BackupTarget } from './target.ts';
 import { fileNamesOf, isArchiveFolder, readSegment, type Segment, segmentFileOf } from './segments.ts';
@@ -116,7 +117,10 @@ export async function pruneArchives(
     // If this is interrupted, it leaves no hole: the oldest segment is deleted first, and within each segment the last
     // file is deleted first.
     files.sort((a, b) => a.after - b.after || Number(b.isLast) - Number(a.isLast));
-    for (const { name } of files.filter((file) => file.upTo <= upTo)) {
+    const needless = files.filter((file) => file.upTo <= upTo);
+    // Without these segments, only the base leads to the later ones.
+    if (!isOver && base !== undefined && needless.length > 0) await verifyBackup(target, await chainOf(target, base));
+    for (const { name } of needless) {
       signal?.throwIfAborted();
       await target.remove(folder, name);
       count++;

@@ -4,7 +4,7 @@ import type { Timestamp } from '../base/ids.ts';
 import { CHAIN_LENGTH_MAX, chainOf, newestChain, readBackup } from './catalog.ts';
 import { CHUNK_BYTES, chunkFile, writeChunks } from './chunks.ts';
 import { differences } from './differences.ts';
-import { listHolds, withHeldTimestamp } from './holds.ts';
+import { listHolds, mustStillHold, withHeldTimestamp } from './holds.ts';
 import { type Manifest, newId, writeManifest } from './manifest.ts';
 import { type BackupTarget, removeFiles } from './target.ts';
 import { isArchiveFolder } from './segments.ts';
@@ -24,13 +24,14 @@ export interface CreateOptions {
 export async function createBackup(source: Source, target: BackupTarget, options: CreateOptions): Promise<Manifest> {
   const newest = options.isIncremental ? await newestChain(target) : null;
   const bases = newest !== null && newest.length < CHAIN_LENGTH_MAX ? newest : null;
-  const manifest = await withHeldTimestamp(source, options.at, async (at): Promise<Manifest> => {
+  const manifest = await withHeldTimestamp(source, options.at, async (at, hold): Promise<Manifest> => {
     const id = newId(at);
     const archives = [...new Set((await listHolds(source)).map(({ holder }) => holder))].filter(isArchiveFolder);
     const totals = new EntryTotals();
     const present = totals.count(readPages(source, ['PAGE', String(at)], options.bytesPerSecond));
     const entries = bases === null ? present : differences({ base: readBackup(target, bases), present });
-    const chunks = await writeChunks(target, id, entries).catch(async (error: unknown) => {
+    const written = writeChunks(target, id, entries).then((chunks) => mustStillHold(source, hold).then(() => chunks));
+    const chunks = await written.catch(async (error: unknown) => {
       // Nothing can use these files, and an archiver that keeps trying would fill the target with them.
       await removeFiles(target, id).catch((reason: unknown) =>
         source.warn?.(`cannot delete the incomplete backup ${id}: ${messageOf(reason)}`),

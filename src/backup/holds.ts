@@ -60,15 +60,21 @@ export async function whileRenewing<T>(
 export async function withHeldTimestamp<T>(
   source: Source,
   at: Timestamp | undefined,
-  use: (at: Timestamp) => Promise<T>,
+  use: (at: Timestamp, hold: Hold) => Promise<T>,
 ): Promise<T> {
   const hold = await acquireHold(source, { holder: `backup ${randomUUID()}`, at: at ?? 0 }, BACKUP_LEASE_MS);
   try {
     const lease = { current: () => hold, leaseMs: BACKUP_LEASE_MS };
-    return await whileRenewing(source, lease, async () => use(at ?? (await presentTimestamp(source))));
+    return await whileRenewing(source, lease, async () => use(at ?? (await presentTimestamp(source)), hold));
   } finally {
     await abandonHold(source, hold);
   }
+}
+
+/** Rejects if the cluster lacks the hold. Its address may have moved to a restored cluster, which has another history. */
+export async function mustStillHold(source: Source, hold: Hold): Promise<void> {
+  if (await renewHold(source, hold, BACKUP_LEASE_MS)) return;
+  throw new Error('the cluster no longer has the hold of this backup; was it replaced, or was the hold released?');
 }
 
 /** Tries once to release the hold. */

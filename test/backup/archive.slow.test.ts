@@ -530,6 +530,17 @@ describe('the archive of a running cluster', () => {
     assert.equal((await listArchives(target)).length, 1);
   });
 
+  it('is not pruned up to a backup that is damaged', async () => {
+    const { target, notes, add, backup } = await counted(2);
+    const { id, timestamp } = await backup();
+    await add();
+    target.stored.delete([...target.stored.keys()].find((path) => path.startsWith(id) && path.endsWith('.gz')));
+    const { size } = target.stored;
+    await assert.rejects(pruneArchives(target, await completeBackups(target), only(timestamp)), /is damaged/);
+    assert.equal(target.stored.size, size);
+    await mustGiveBack(target, notes.slice(0, 1));
+  });
+
   it('is pruned no further after Ctrl-C', async () => {
     const { target, add, backup } = await counted(2);
     const { timestamp } = await backup();

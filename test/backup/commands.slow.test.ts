@@ -12,6 +12,7 @@ import { planRestore } from '../../src/backup/coverage.ts';
 import { DirectoryTarget } from '../../src/backup/directory-target.ts';
 import { writeManifest } from '../../src/backup/manifest.ts';
 import { restorePointInTime } from '../../src/backup/restore.ts';
+import { msOfTimestamp, timestampFromMs } from '../../src/base/hlc.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import { addBackupCommands } from '../../src/bin/tools/backup.ts';
 import { SPLITS_BY_DEFAULT_FILE } from '../../src/cluster/rebalancing/split-defaults.ts';
@@ -20,6 +21,7 @@ import { startNode } from '../../src/node/compose.ts';
 import { presentTopology } from '../../src/node/membership.ts';
 import { createNodePlatform } from '../../src/node/platform/platform-node.ts';
 import { storeOpener } from '../../src/node/platform/platform-store.ts';
+import { until } from '../client/servers.ts';
 import { unknownProcess } from '../doubles/unknown-process.ts';
 import { CREDENTIALS, startS3 } from './s3-stand-in.ts';
 
@@ -188,6 +190,15 @@ describe('kahuna-cli backup and restore', () => {
     await cli('restore', target, other, '--partitions', '5');
     assert.deepEqual(await contents(await serve(other, 5)), await contents(source));
     await assert.rejects(cli('restore', target, other), /is not empty/);
+  });
+
+  it('include the whole millisecond of --at', async () => {
+    const [, id] = await say(source, 'KAHUNA.HOLD ACQUIRE test 0 PX 60000');
+    const ms = msOfTimestamp(await say(source, 'KAHUNA.SET late 1'));
+    await until('the next millisecond', async () => msOfTimestamp(Number(await say(source, 'KAHUNA.TIME'))) > ms);
+    const { timestamp } = await cli('backup', 'create', newPath(), '--at', new Date(ms).toISOString());
+    assert.equal(timestamp, timestampFromMs(ms + 1) - 1);
+    await say(source, `KAHUNA.HOLD RELEASE ${id}`);
   });
 
   it('leave no history in which a watcher could resume', async () => {

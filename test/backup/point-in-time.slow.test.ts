@@ -153,6 +153,17 @@ describe('a backup of a running cluster', () => {
     assert.deepEqual(await listBackups(target), []);
   });
 
+  it('fails if its pages come from a cluster that lacks its hold, although that has the history', async () => {
+    const { cluster, call, send, backup, target } = await open({ values: { 'version-retention': 600_000 } });
+    await cluster.time.pass(1_000);
+    await call('SET', 'k', 1);
+    const failing = backup({}, async () => {
+      for (const [, id] of await send('KAHUNA.HOLD', 'LIST')) await send('KAHUNA.HOLD', 'RELEASE', id);
+    });
+    await assert.rejects(failing, /no longer has the hold/);
+    assert.deepEqual(await listBackups(target), []);
+  });
+
   it('can be of a past point in time that the cluster retains', async () => {
     const { cluster, call, backup, target } = await open({ values: { 'version-retention': 600_000 } });
     await cluster.time.pass(1_000);
