@@ -7,7 +7,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { InSteps } from '../base/in-steps.ts';
-import { PAGE_BYTES, byteAt, byteLength, pagesOf, setRange, stringFromPages } from './string.ts';
+import { PAGE_BYTES, byteAt, byteLength, heldPage, heldPagesOf, pagesOf, setRange, stringFromPages } from './string.ts';
 import type { StringValue } from './value.ts';
 
 /** These compare the first source with the union of the others. */
@@ -41,10 +41,9 @@ export function bitCount(value: StringValue, start: number, end: number): number
   const lastByte = Math.floor((end - 1) / 8);
   // Counts whole bytes first, then subtracts the surplus bits at both ends.
   let count = 0;
-  const pages = pagesOf(value);
+  const pages = heldPagesOf(value);
   for (let index = Math.floor(firstByte / PAGE_BYTES); index <= Math.floor(lastByte / PAGE_BYTES); index++) {
-    const page = pages[index];
-    assert(page !== undefined, `page ${index} is missing`);
+    const page = heldPage(pages, index);
     const base = index * PAGE_BYTES;
     count += onesIn(page, Math.max(0, firstByte - base), Math.min(page.length, lastByte + 1 - base));
   }
@@ -65,12 +64,11 @@ export function bitPosition(
   const { start, end } = range;
   assert(start >= 0 && start <= end && end <= byteLength(value) * 8, `bits ${start}…${end} lie outside the string`);
   const skipped = bit === 1 ? 0 : 0xff;
-  const pages = pagesOf(value);
+  const pages = heldPagesOf(value);
   let at = start;
   while (at < end) {
     const index = Math.floor(at / 8);
-    const page = pages[Math.floor(index / PAGE_BYTES)];
-    assert(page !== undefined, `byte ${index} is missing`);
+    const page = heldPage(pages, Math.floor(index / PAGE_BYTES));
     const within = index % PAGE_BYTES;
     const byte = page[within] ?? 0;
     if (byte !== skipped) {

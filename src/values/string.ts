@@ -249,7 +249,7 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 function patch(value: StringValue, offset: number, bytes: Uint8Array): PagedString {
   const oldLength = byteLength(value);
   const length = Math.max(oldLength, offset + bytes.length);
-  const pages = (typeof value === 'string' ? pagesOf(value) : value.heldPages).slice();
+  const pages = heldPagesOf(value).slice();
   const grownFrom = length === oldLength ? pages.length : Math.floor(oldLength / PAGE_BYTES);
   for (let index = grownFrom; index < pageCountOf(length); index++) growPage(pages, index, pageSizeOf(length, index));
 
@@ -269,7 +269,12 @@ function patch(value: StringValue, offset: number, bytes: Uint8Array): PagedStri
   return new PagedString(pages, length, value.id, value.missingCount);
 }
 
-function heldPage(pages: readonly Uint8Array[], index: number): Uint8Array {
+/** As `pagesOf`, for a string whose pages need not all be in memory. */
+export function heldPagesOf(value: StringValue): readonly Uint8Array[] {
+  return typeof value === 'string' ? pagesOf(value) : value.heldPages;
+}
+
+export function heldPage(pages: readonly Uint8Array[], index: number): Uint8Array {
   const page = pages[index];
   assert(page !== undefined && page !== MISSING_PAGE, 'a page that is used is in memory');
   return page;

@@ -27,6 +27,8 @@ function randomRequest(random: SeededRandom): readonly string[] {
     ['SETBIT', 'k', String(8 * offset), '1'],
     ['GETBIT', 'k', String(8 * offset + 2)],
     ['BITFIELD', 'k', 'INCRBY', 'i64', String(Math.max(0, 8 * offset - 9)), '7', 'GET', 'u8', '0'],
+    ['BITCOUNT', 'k', before, String(offset + random.below(3) * PAGE_BYTES)],
+    ['BITPOS', 'k', String(random.below(2)), String(8 * offset + 3), String(8 * (offset + PAGE_BYTES)), 'BIT'],
     ['EXPIRE', 'k', '1000'],
     ['STRLEN', 'k'],
   ];
