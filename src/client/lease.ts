@@ -113,7 +113,7 @@ export class Lease {
   #watchExpiry(): void {
     clearTimeout(this.#expiry);
     if (this.#isOver()) return;
-    this.#expiry = setTimeout(() => this.#watchExpiry(), Math.min(CHECK_MS, Math.ceil(this.#leftMs())));
+    this.#expiry = setTimeout(() => this.#watchExpiry(), Math.min(CHECK_MS, Math.ceil(this.remainingMs)));
   }
 
   #expire(): void {

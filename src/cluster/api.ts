@@ -186,7 +186,8 @@ export interface PartitionCalls {
   killScripts(kind: ScriptKind, deadlineMs: number): Promise<Reply>;
   /**
    * Current timestamp of the whole cluster (KAHUNA.TIME): not before anything acknowledged earlier, and before
-   * everything that is requested after the answer. It is current when `onChosen` is called, which may be long before.
+   * everything that is requested after the answer. It is current when `onChosen` is called, which may be long before
+   * the promise resolves.
    */
   timestamp(onChosen?: () => void): Promise<Timestamp>;
   /** The latest time of any partition: greater timestamps lie in the future. */

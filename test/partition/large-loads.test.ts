@@ -158,6 +158,21 @@ describe('a request that needs more than fits into memory', () => {
     assert.match(leader.answers[0].slice(0, 100), /^exec: \*10 /);
   });
 
+  it('is not one that walks through a string that barely fits, which takes few rounds', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'x'.repeat(30 * SET_BYTES));
+    leader.begin();
+    leader.budget.loadBytesMax = 36 * SET_BYTES;
+    const slices = Array.from({ length: 30 }, (_, i) => [i * SET_BYTES, (i + 1) * SET_BYTES - 1].map(String));
+    const job = leader.submitTransaction(
+      'exec',
+      slices.map((slice) => ['BITCOUNT', 'k', ...slice]),
+    );
+    await untilAnswered(leader, 1);
+    assert.match(leader.answers[0], /^exec: \*30 /);
+    assert.ok(job.loads < 10, `${job.loads} rounds`);
+  });
+
   it('is refused if its collections fit only one at a time, and changes nothing', async () => {
     const leader = await leaderWith(['a', 'b']);
     leader.budget.loadBytesMax = 1.5 * SET_BYTES;

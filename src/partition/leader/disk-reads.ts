@@ -19,10 +19,12 @@ import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/co
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
+import { isSorted } from '../../values/collections/types.ts';
 import { unloadedBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
+import type { Value } from '../../values/value.ts';
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
@@ -45,7 +47,7 @@ import type { JobHolder, WaitTable } from './waiting/wait-table.ts';
 const READ_AHEAD_MIN = 64;
 /** The most elements of the first read of a range, for which other jobs may wait. */
 const FIRST_READ_MAX = 512;
-/** After this many rounds, a job gets all pages of the strings that it needs. */
+/** After this many rounds, a job gets more pages of its strings than it asks for. */
 const RANGE_ROUNDS_MAX = 4;
 
 type AnyRange = WantedRange | { readonly members: WantedRange };
@@ -161,10 +163,8 @@ export class DiskReads implements JobHolder {
   async #loadPages({ namespace, key }: KeyName, wanted: ByteRange, job: Job): Promise<void> {
     const { evaluator, waitTable } = this.#parts;
     const resident = evaluator.view.residents.get(namespace, key);
-    if (resident?.value === undefined) return;
-    // A job that keeps asking would be evaluated again for each range. Half of its memory stays for its other strings.
-    const isWhole = job.loads > RANGE_ROUNDS_MAX && 2 * unloadedBytes(resident.value) <= this.#bytesLeftFor(job);
-    const bytes = isWhole ? ALL_BYTES : wanted;
+    if (resident === undefined) return;
+    const bytes = job.loads > RANGE_ROUNDS_MAX ? widened(wanted, resident.value, this.#bytesLeftFor(job) / 2) : wanted;
     resident.pinCount++;
     try {
       await this.#once(`${bytes.start} ${bytes.end} ${namespace} ${key}`, () => this.#readPages(resident, bytes));
@@ -300,7 +300,8 @@ export class DiskReads implements JobHolder {
 
   async #loadAll(source: ElementLoad, collection: LargeCollection): Promise<void> {
     // The load sets NO_ORDER, which counts as an index. If it ended early, a sorted set would serve no range.
-    source.expect(collection.fullyLoadedBytes + (collection.index === null ? collection.count * INDEXED_BYTES : 0));
+    const getsIndex = collection.index === null && !isSorted(collection.type);
+    source.expect(collection.fullyLoadedBytes + (getsIndex ? collection.count * INDEXED_BYTES : 0));
     if (!source.isTooLarge) await this.#once(collection, () => this.#complete(source, collection));
   }
 
@@ -372,6 +373,16 @@ export class DiskReads implements JobHolder {
     this.#readAhead.delete(job);
     this.#parts.results.finish(job);
   }
+}
+
+/**
+ * A job that keeps asking would be evaluated again for each range. So it gets the whole string if that fits into the
+ * spare memory, and otherwise reads ahead if it continues a range.
+ */
+function widened({ start, end }: ByteRange, value: Value | undefined, spareBytes: number): ByteRange {
+  if (!isPartialString(value) || unloadedBytes(value) <= spareBytes) return ALL_BYTES;
+  const isContinued = start > 0 && value.missingIn({ start: start - 1, end: start }, 1).length === 0;
+  return { start, end: isContinued ? end + Math.max(0, Math.floor(spareBytes)) : end };
 }
 
 /** What knows the loaded ranges of that kind; null if they no longer matter. */

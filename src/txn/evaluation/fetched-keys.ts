@@ -122,7 +122,7 @@ export class FetchedKeys implements KnownKeys {
   #wallMs = 0;
   /** The monotonic time that corresponds to `#nowMs`; null unless the transaction is interactive. */
   #advancedToMs: number | null = null;
-  /** Time that has passed between commands, ms. */
+  /** Time that has passed between commands and during fetches, ms. */
   #passedMs = 0;
   #timestamp: Timestamp = 0;
 
