@@ -210,6 +210,14 @@ describe('a lease with KEEPALIVE', () => {
     assert.deepEqual(await ask('PING'), PONG);
   });
 
+  it('does not shorten a lease that the connection takes just after RESET', async () => {
+    await startAlone();
+    await ask(KEEP);
+    for (const words of ['RESET', `KAHUNA.LOCK ACQUIRE ${R} a PX 60000 KEEPALIVE`]) holder.send(...words.split(' '));
+    await pass(3 * PX);
+    assert.equal(await isHeld(), true);
+  });
+
   for (const timeoutMs of [0, 5_000]) {
     it(`lasts PX after its node has shut down within ${timeoutMs} ms`, async () => {
       await start();

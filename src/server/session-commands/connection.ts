@@ -234,6 +234,7 @@ const reset = sessionCommand({
     session.setOpenTransaction(null);
     session.setUnbegun(null);
     session.setDebugging(false);
+    const lastRenewals = session.keptLeases?.close();
     session.setKeptLeases(null);
     // CLIENT REPLY SKIP also suppresses the reply to RESET.
     if (session.replyMode !== 'skipping') session.setReplyMode('on');
@@ -252,7 +253,8 @@ const reset = sessionCommand({
     }
     session.setUser(server.users.default);
     session.setAuthenticated(server.users.default.isForAll && hasHeadroom(session, server.users.default));
-    return RESET_STATUS;
+    // They would shorten a lease that a later command sets.
+    return lastRenewals?.then(() => RESET_STATUS) ?? RESET_STATUS;
   },
 });
 

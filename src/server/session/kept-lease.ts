@@ -93,11 +93,12 @@ export class KeptLease {
   }
 
   /** Stops, and lets the lease end PX from now. */
-  leave(): void {
+  async leave(): Promise<void> {
     const wasRenewing = this.#state === 'renewing';
     this.stop();
+    if (!wasRenewing) return;
     // The caller may be within a completion, during which the cluster must not be entered.
-    if (wasRenewing) this.#host.platform.timers.endOfTick(() => void this.#host.extend(this.ttlMs));
+    await new Promise((resolve) => this.#host.platform.timers.endOfTick(() => resolve(this.#host.extend(this.ttlMs))));
   }
 
   #renewAfter(delayMs: number, onLost: () => void): void {

@@ -102,12 +102,13 @@ export class KeptLeases {
     return true;
   }
 
-  /** The connection has ended or was reset. Each lease lasts for its PX from now. */
-  close(): void {
+  /** The connection has ended or was reset. Each lease lasts for its PX from now. Never rejects. */
+  close(): Promise<unknown> {
     this.#alarm.close();
-    for (const lease of this.#leases.values()) lease.leave();
+    const renewals = [...this.#leases.values()].map((lease) => lease.leave());
     this.#leases.clear();
     this.reserve([]);
+    return Promise.all(renewals);
   }
 
   #disconnect(reason: string): void {

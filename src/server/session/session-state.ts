@@ -201,7 +201,6 @@ export abstract class SessionState implements Asker {
 
   /** The leases that it has kept so far are no longer renewed. */
   setKeptLeases(leases: KeptLeases | null): void {
-    if (leases !== this.keptLeases) this.keptLeases?.close();
     this.keptLeases = leases;
     this.#setGate(GATE.keeping, leases !== null);
   }

@@ -587,6 +587,7 @@ export class Session extends SessionState implements ConnectionHandler, Applican
     for (const work of this.#sideWorks) context.cluster.cancel(work);
     this.openTransaction?.rollback();
     this.setOpenTransaction(null);
+    void this.keptLeases?.close();
     this.setKeptLeases(null);
     this.#sideWorks.clear();
     this.#input.dropParked();
