@@ -34,7 +34,7 @@ export interface Work {
    */
   deadlineMs: number;
   /** Monotonic ms that determines its position in wait queues, if that is earlier than its submission. */
-  readonly sinceMs?: number;
+  sinceMs?: number;
   /** The work is answered as if its blocking timeout had expired. */
   readonly isUnblocked?: true;
   /**

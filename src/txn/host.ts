@@ -154,6 +154,8 @@ export interface Request {
   readonly isNoTouch: boolean;
   /** Monotonic ms. Progress may extend it (batch/member.ts, batch/batch-evaluation.ts). */
   deadlineMs: number;
+  /** Monotonic ms at which it began to wait in a single partition. */
+  readonly sinceMs?: number;
   /** The mark of the session, which has no other request under way; it receives the position of the last write. */
   readonly mark: Mark;
 }

@@ -259,6 +259,20 @@ describe('the queue of a lock or a semaphore', () => {
     assert.deepEqual(await scene.ask('EXEC'), [2, null]);
   });
 
+  it('keeps the timeout of a MACQUIRE whose locks a split separates', async () => {
+    scene = await Scene.start({ members: THREE, values: { partitions: 1 } });
+    await scene.ask(lock('a'));
+    const endMs = scene.cluster.time.monotonicMs() + 30_000;
+    const both = await waiter('n3', `KAHUNA.LOCK MACQUIRE 2 ${R} ${RIGHT}s b PX 60000`, 30_000);
+    await pass(10_000);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1'), OK);
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    await pass(endMs - 500 - scene.cluster.time.monotonicMs());
+    assert.deepEqual(both.replies, []);
+    await pass(1_000);
+    assert.deepEqual(both.replies, [NULL_ARRAY]);
+  });
+
   for (const [where, other] of [
     ['in one partition', `${LEFT}s`],
     ['across partitions', `${RIGHT}s`],

@@ -168,6 +168,8 @@ export class SessionJobs {
     const needsOthers = index === 0 && isWrongPartition(reply) && work.isPart !== true;
     if (work.isPart !== true) mark.pipeline.answered(job, needsOthers);
     if (mark.isNextDue) this.#extendGrace(job);
+    // A split has separated its keys while it waited. Its timeout must not begin again.
+    if (needsOthers && job.takenMs >= 0) work.sinceMs = job.takenMs;
     if (needsOthers) this.#host.submitAcross(work, job.counter);
     else work.complete(reply);
     if (mark.isNextDue) this.#host.sessionIsIdle(mark);

@@ -80,7 +80,7 @@ export class Member {
     this.request = request;
     this.keys = new KeySet(keys);
     this.trace = trace;
-    this.sinceMs = host.clock.monotonicMs();
+    this.sinceMs = request.sinceMs ?? host.clock.monotonicMs();
     this.prepareBudgetMs = PREPARE_MARGIN_MS + Math.round(host.distances.nearestMs);
     this.scope = mayShareCommit(request) ? 'shared' : 'alone';
     const calls = callsOf(request);
