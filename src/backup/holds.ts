@@ -71,7 +71,7 @@ export async function withHeldTimestamp<T>(
   }
 }
 
-/** Rejects if the cluster lacks the hold. Its address may have moved to a restored cluster, which has another history. */
+/** Rejects if the cluster lacks the hold. Its address may have moved to a restored cluster with another history. */
 export async function mustStillHold(source: Source, hold: Hold): Promise<void> {
   if (await renewHold(source, hold, BACKUP_LEASE_MS)) return;
   throw new Error('the cluster no longer has the hold of this backup; was it replaced, or was the hold released?');

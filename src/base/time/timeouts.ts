@@ -2,7 +2,7 @@
 import { rethrowIfBug } from '../assert.ts';
 import type { Timers } from '../platform.ts';
 
-/** The outcome of `work`, or `late` if it takes longer than `ms`. The work then goes on, but only its bugs are reported. */
+/** The outcome of `work`, or `late` after `ms`. The work then goes on, but only its bugs are reported. */
 export function within<T, const Late>(
   timers: Pick<Timers, 'after'>,
   ms: number,

@@ -119,7 +119,7 @@ export class PastSearch {
     return search;
   }
 
-  /** Forgets the least recently used results. A search that waits must stay, or a repeated request would queue it again. */
+  /** Forgets the least recently used results. A queued search must stay, or a retry would queue it again. */
   #makeRoom(addedCount: number): void {
     let count = this.#searches.values().reduce((sum, { found }) => sum + (found?.changes.length ?? 0), addedCount);
     for (const search of this.#searches) {

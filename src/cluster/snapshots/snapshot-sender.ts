@@ -58,8 +58,8 @@ const RECORDS_PER_MESSAGE = 2_000;
 /** With the last record, a message usually fits the memory that both ends of the connection reuse. */
 const BYTES_PER_MESSAGE = SCRATCH_BYTES_KEPT - 64 * 1024;
 /**
- * Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. Those that restore a majority
- * may double it, and each receiver may have one in any case, so that a stalled node does not hold up the others.
+ * Maximum number of concurrent streams; each takes memory, and keeps old files of LevelDB. Those that restore a
+ * majority may double it, and each receiver may have one in any case, so that a stalled node holds up no others.
  */
 const STREAMS_MAX = 16;
 /** A smaller snapshot is sent in less time than Raft's core takes to ask for it again, so it never waits. */

@@ -258,8 +258,8 @@ export class DiskReads implements JobHolder {
   }
 
   /**
-   * The memory that a job may use beside its other pinned values. A task has no client to refuse, and a step that writes
-   * may belong to a transaction that is decided.
+   * The memory that a job may use beside its other pinned values. A task has no client to refuse, and a step that
+   * writes may belong to a transaction that is decided.
    */
   #bytesLeftFor(job: Job | null, except?: ResidentKey): number {
     if (job === null || (job.isStep && job.mayWrite)) return Number.POSITIVE_INFINITY;

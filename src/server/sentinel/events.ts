@@ -36,8 +36,8 @@ export function eventsBetween(before: Published, after: Published, name: string)
     channel,
     textFor: (client) => {
       if (node.id === master.id) return `master ${name} ${addressOf(client, master)}`;
-      const replica = replicaEndpoint(client, node);
-      return `slave ${withPort(replica.host, replica.port)} ${replica.host} ${replica.port} @ ${name} ${addressOf(client, master)}`;
+      const { host, port } = replicaEndpoint(client, node);
+      return `slave ${withPort(host, port)} ${host} ${port} @ ${name} ${addressOf(client, master)}`;
     },
   });
   const events: SentinelEvent[] = [];

@@ -1,6 +1,6 @@
 /**
- * Bounds the memory of the elements and keys that a node is loading. They cannot leave memory before their read has ended, so
- * many long reads at once would exhaust the heap.
+ * Bounds the memory of the elements and keys that a node is loading. They cannot leave memory before their read has
+ * ended, so many long reads at once would exhaust the heap.
  *
  * The oldest read always goes on, so that one makes progress. The others pause between two pages while together they
  * have loaded more than the limit, unless they are short.
