@@ -173,6 +173,20 @@ describe('a request that needs more than fits into memory', () => {
     assert.ok(job.loads < 10, `${job.loads} rounds`);
   });
 
+  it('does not use up its memory by reading ahead for a few adjacent parts', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'k', 'x'.repeat(30 * SET_BYTES));
+    leader.begin();
+    leader.budget.loadBytesMax = 36 * SET_BYTES;
+    const starts = [10, 12, 14, 16, 0, 1].map((i) => i * SET_BYTES);
+    leader.submitTransaction(
+      'exec',
+      starts.map((start) => ['BITCOUNT', 'k', String(start), String(start + SET_BYTES - 1)]),
+    );
+    await untilAnswered(leader, 1);
+    assert.ok(leader.budget.usedBytes < 15 * SET_BYTES, `${leader.budget.usedBytes} bytes`);
+  });
+
   it('is refused if its collections fit only one at a time, and changes nothing', async () => {
     const leader = await leaderWith(['a', 'b']);
     leader.budget.loadBytesMax = 1.5 * SET_BYTES;

@@ -164,7 +164,7 @@ export class DiskReads implements JobHolder {
     const { evaluator, waitTable } = this.#parts;
     const resident = evaluator.view.residents.get(namespace, key);
     if (resident === undefined) return;
-    const bytes = job.loads > RANGE_ROUNDS_MAX ? widened(wanted, resident.value, this.#bytesLeftFor(job) / 2) : wanted;
+    const bytes = widened(wanted, resident.value, job.loads - RANGE_ROUNDS_MAX, this.#bytesLeftFor(job) / 2);
     resident.pinCount++;
     try {
       await this.#once(`${bytes.start} ${bytes.end} ${namespace} ${key}`, () => this.#readPages(resident, bytes));
@@ -299,7 +299,8 @@ export class DiskReads implements JobHolder {
   }
 
   async #loadAll(source: ElementLoad, collection: LargeCollection): Promise<void> {
-    // The load sets NO_ORDER, which counts as an index. If it ended early, a sorted set would serve no range.
+    // The load sets NO_ORDER, which counts as an index except in lists and streams. If the load ended early, a sorted
+    // set would serve no range.
     const getsIndex = collection.index === null && !isSorted(collection.type);
     source.expect(collection.fullyLoadedBytes + (getsIndex ? collection.count * INDEXED_BYTES : 0));
     if (!source.isTooLarge) await this.#once(collection, () => this.#complete(source, collection));
@@ -377,12 +378,15 @@ export class DiskReads implements JobHolder {
 
 /**
  * A job that keeps asking would be evaluated again for each range. So it gets the whole string if that fits into the
- * spare memory, and otherwise reads ahead if it continues a range.
+ * spare memory, and otherwise reads twice as far ahead in each round in which it continues a range.
  */
-function widened({ start, end }: ByteRange, value: Value | undefined, spareBytes: number): ByteRange {
+function widened(wanted: ByteRange, value: Value | undefined, lateRounds: number, spareBytes: number): ByteRange {
+  if (lateRounds <= 0) return wanted;
   if (!isPartialString(value) || unloadedBytes(value) <= spareBytes) return ALL_BYTES;
+  const { start, end } = wanted;
   const isContinued = start > 0 && value.missingIn({ start: start - 1, end: start }, 1).length === 0;
-  return { start, end: isContinued ? end + Math.max(0, Math.floor(spareBytes)) : end };
+  const aheadBytes = Math.min(Math.floor(spareBytes), (end - start) * 2 ** lateRounds);
+  return isContinued && aheadBytes > 0 ? { start, end: end + aheadBytes } : wanted;
 }
 
 /** What knows the loaded ranges of that kind; null if they no longer matter. */

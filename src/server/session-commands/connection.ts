@@ -253,7 +253,7 @@ const reset = sessionCommand({
     }
     session.setUser(server.users.default);
     session.setAuthenticated(server.users.default.isForAll && hasHeadroom(session, server.users.default));
-    // They would shorten a lease that a later command sets.
+    // The last renewals would shorten a lease that a later command sets.
     return lastRenewals?.then(() => RESET_STATUS) ?? RESET_STATUS;
   },
 });

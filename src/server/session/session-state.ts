@@ -199,7 +199,7 @@ export abstract class SessionState implements Asker {
     this.#setGate(GATE.tracking, tracking !== null);
   }
 
-  /** The leases that it has kept so far are no longer renewed. */
+  /** The caller closes the previous leases. */
   setKeptLeases(leases: KeptLeases | null): void {
     this.keptLeases = leases;
     this.#setGate(GATE.keeping, leases !== null);
