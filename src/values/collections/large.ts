@@ -136,6 +136,8 @@ export class LargeCollection implements CollectionHead {
   #earlierIndex: LogIndex = 0;
   #absentBytes = 0;
   #earlierAbsentBytes = 0;
+  /** The sum of both at the last change. A command may note an absence and then be suspended, which charges nothing. */
+  #countedAbsentBytes = 0;
   #heldBytes = 0;
   /** Null until an element has a TTL. */
   #expiries: FieldExpiries | null;
@@ -302,7 +304,7 @@ export class LargeCollection implements CollectionHead {
 
   /** Estimated memory of the names of absent elements. */
   get absentBytes(): number {
-    return this.isFullyLoaded ? 0 : this.#absentBytes + this.#earlierAbsentBytes;
+    return this.isFullyLoaded ? 0 : this.#countedAbsentBytes;
   }
 
   /** Estimated memory of the collection if it were fully loaded. */
@@ -378,6 +380,7 @@ export class LargeCollection implements CollectionHead {
     const change = sizeOf(name, payload) - sizeOf(name, before);
     this.bytes += change;
     this.#heldBytes += change;
+    this.#countedAbsentBytes = this.#absentBytes + this.#earlierAbsentBytes;
     let kept = name;
     if (payload === undefined) {
       if (before === undefined) return undefined;

@@ -67,8 +67,6 @@ export class StoredElements {
       this.#host.hurryApplier();
       this.#host.prioritizeUpTo(resident.changedIndex);
     }
-    // The names of absent elements may have changed, and the reads below may suspend the request.
-    if (!collection.isFullyLoaded) this.#residents.charge(resident);
     const before = this.get(resident, name);
     // The change itself cannot be suspended half-way.
     if (collection.isOrdered(name) && this.#host.reader.prefetcher.isActive) {
