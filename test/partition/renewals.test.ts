@@ -2,6 +2,7 @@
 import { strict as assert } from 'node:assert';
 import { encode } from '../../src/base/schema.ts';
 import type { DataCommand } from '../../src/commands/framework/spec.ts';
+import { renewKeySpec } from '../../src/commands/keys/renewal.ts';
 import { EXAMINED_KEYS_MAX } from '../../src/commands/locks/renewals.ts';
 import { killSpec } from '../../src/commands/scripts/kill-spec.ts';
 import { createScriptCommands } from '../../src/commands/scripts/scripts.ts';
@@ -132,6 +133,20 @@ describe('a renewal that waits at the leader', () => {
         assert.notEqual(await send(take('rival'))(), 'null');
       });
     }
+  }
+
+  for (const [what, begin] of Object.entries(OBSTACLES)) {
+    it(`keeps a key that KEEPALIVE has renewed before, behind ${what}`, async () => {
+      const token = await send(words('KAHUNA.SET l me NX PX 1000'))();
+      const renew = () => send(['%RENEW', 'l', '1000', token], renewKeySpec);
+      assert.equal(await renew()(), token);
+      const end = await begin();
+      pass(900);
+      const renewal = renew();
+      pass(3_000);
+      await end();
+      assert.equal(await renewal(), token);
+    });
   }
 
   for (const [how, { take, renew }] of Object.entries(LOCKS)) {

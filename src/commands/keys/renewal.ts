@@ -7,7 +7,7 @@
  *
  * Idea: a renewal also writes the token into a record (once/record.ts), which so gets the same revision as the key. The
  * lease lasts while the key has the revision of its KAHUNA.SET or of that record. So a renewal may be repeated or come
- * late, and no other command needs to know of leases. A key has at most one record, which expires with its lease.
+ * late, and no other command needs to know of leases. A key has at most one record, which expires after its lease.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -20,6 +20,9 @@ import type { DataCommand } from '../framework/spec.ts';
 import type { View } from '../framework/view.ts';
 import { KEPT_KEYS_OWNER, recordKey } from '../once/record.ts';
 import { expiryCommands } from './expiry.ts';
+
+/** A waiting renewal stops the clock of the key (evaluate/leases/lease-clocks.ts), but not that of its record. */
+const RECORD_MARGIN_MS = 60_000;
 
 const pexpire = mustExist(
   expiryCommands.find(({ name }) => name === 'PEXPIRE'),
@@ -52,6 +55,6 @@ function renew(view: View, args: Args): Reply {
   if (view.peek(database, name)?.version !== expected) return null;
   mustHaveHeadroom(view, pexpire);
   view.run(pexpire, new Args().reset(argv.slice(0, -1), database));
-  view.put(ONCE_NAMESPACE, recordName, String(token), view.nowMs + ttlMs);
+  view.put(ONCE_NAMESPACE, recordName, String(token), view.nowMs + ttlMs + RECORD_MARGIN_MS);
   return token;
 }
