@@ -221,6 +221,21 @@ describe('a cold key', () => {
       assert.deepEqual([await leader.ask('MGET', 'a', 'b'), cold.blockingCount], ['*2 $1 x $1 x', 0]);
     });
 
+    it('does not block the next leader in the elements that it changes', async () => {
+      disk.hasSlowReads = false;
+      await leader.ask('HLEN', 'hash');
+      const { value } = leader.leaderState.view.residents.peek(0, 'hash');
+      const elements = new Map(FIELDS.map((field) => [field, 'x']));
+      submitStep(prepareSpec, {
+        ...intent,
+        writes: [{ namespace: 0, key: 'hash', object: { value, expiresAtMs: 0 }, elements }],
+      });
+      await makeCold();
+      submitStep(resolveSpec, { id, timestamp: 2 ** 53 - 1_000 });
+      await endReads();
+      assert.deepEqual([await leader.ask('HGET', 'hash', 'f199'), cold.blockingCount], ['$1 x', 0]);
+    });
+
     it('keeps its value if the transaction is aborted during the read', async () => {
       submitStep(commitSpec, commit);
       submitStep(statusSpec, intent);

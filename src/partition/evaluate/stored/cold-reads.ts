@@ -10,10 +10,10 @@ import type { Call } from '../../../commands/framework/call.ts';
 import { keyIndicesIfValid, keyNamespace } from '../../../commands/framework/key-indices.ts';
 import { encodeElementKey, encodeRecordKey } from '../../../storage/data/keys.ts';
 import type { EvaluationHost } from '../evaluation-context.ts';
-import type { LargeCollection } from '../../../values/collections/large.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
 import { DATABASE_COUNT } from '../../../values/value.ts';
 import type { BeforeRead } from '../../records/record-reader.ts';
-import type { KeyName } from '../../records/transaction-parts.ts';
+import type { KeyName, KeyWrite } from '../../records/transaction-parts.ts';
 import { Suspend } from '../evaluation-interrupts.ts';
 import { callsOf, type Job } from '../job.ts';
 import type { ChangedState } from '../key-changes.ts';
@@ -66,11 +66,13 @@ export class ColdReads {
   }
 
   /** For the steps of transactions, whose arguments do not show their keys. Throws Suspend if one may be cold. */
-  expect(names: readonly KeyName[]): void {
+  expect(names: readonly (KeyName | KeyWrite)[]): void {
     if (this.#suspendable() === null) return;
-    const unknown = names.filter((name) => !this.#isKnown(name));
-    if (unknown.length > PORTION_COUNT || unknown.map(recordKeyOf).some(this.#isCold))
-      throw this.#until((job) => this.#prefetch(job, recordKeysOf(unknown)));
+    const unknown = this.#unknownRecords(names)
+      .take(PORTION_COUNT + 1)
+      .toArray();
+    if (unknown.length > PORTION_COUNT || unknown.some(this.#isCold))
+      throw this.#until((job) => this.#prefetch(job, this.#unknownRecords(names)));
   }
 
   /** As `expect`, for a step that may leave out all but the first `neededCount` names. Returns those worth reading. */
@@ -142,6 +144,19 @@ export class ColdReads {
     }
   }
 
+  /** The records of the keys, and of the elements that writes change, for which memory has no answer. */
+  *#unknownRecords(names: readonly (KeyName | KeyWrite)[]): Generator<Uint8Array, undefined> {
+    for (const name of names) {
+      if (!this.#isKnown(name)) yield recordKeyOf(name);
+      if (!('elements' in name)) continue;
+      const collection = this.#parts.residents.peek(name.namespace, name.key)?.value ?? name.object?.value;
+      if (!(collection instanceof LargeCollection)) continue;
+      const owner = { slot: slotOfKey(name.key), collection };
+      for (const element of name.elements.keys())
+        if (collection.find(element) === null) yield elementKeyOf(owner, element);
+    }
+  }
+
   /** True if memory has the answer. */
   #isKnown({ namespace, key }: KeyName): boolean {
     const { residents } = this.#parts;
@@ -153,8 +168,8 @@ function recordKeyOf({ namespace, key }: KeyName): Uint8Array {
   return encodeRecordKey(slotOfKey(key), namespace, key);
 }
 
-function* recordKeysOf(names: readonly KeyName[]): RecordKeys {
-  for (const name of names) yield recordKeyOf(name);
+function elementKeyOf({ slot, collection }: ElementOwner, name: string): Uint8Array {
+  return encodeElementKey(slot, collection.id, collection.storedName(name));
 }
 
 function* portionsOf(lists: readonly RecordKeys[]): Iterable<readonly Uint8Array[]> {
@@ -184,11 +199,10 @@ function callsIn(request: Request): readonly Call[] {
 }
 
 /** The store's filter answers for most arguments that name no element. */
-function* elementsOf(request: Request, { slot, collection }: ElementOwner): RecordKeys {
+function* elementsOf(request: Request, owner: ElementOwner): RecordKeys {
   for (const { argv } of callsIn(request)) {
     for (const name of argv.slice(2)) {
-      const isName = name.length <= ELEMENT_NAME_BYTES_MAX;
-      yield isName ? encodeElementKey(slot, collection.id, collection.storedName(latin1Of(name))) : null;
+      yield name.length <= ELEMENT_NAME_BYTES_MAX ? elementKeyOf(owner, latin1Of(name)) : null;
     }
   }
 }
