@@ -10,6 +10,7 @@
 import { EPHEMERAL_GROUP, type GroupId, type NodeId, type Term } from '../base/ids.ts';
 import { NumberMap } from '../base/maps/number-map.ts';
 import { Job, type JobOwner } from '../partition/evaluate/job.ts';
+import { SILENCE_MAX_MS } from '../transport/limits.ts';
 import type { PipelinedJob } from './unanswered-reads.ts';
 import type { Work } from './work.ts';
 
@@ -28,6 +29,10 @@ export class EntryJob extends Job {
   heldSinceMs = 0;
   /** Monotonic ms at which a leader took it, if it may wait for a key; else -1. */
   takenMs = -1;
+  /** Monotonic ms at which it was last repeated. */
+  repeatedMs = Number.NEGATIVE_INFINITY;
+  /** Monotonic ms since which a leader may have logged its reply, if it may wait for a key. */
+  #inDoubtSinceMs = Number.POSITIVE_INFINITY;
   /** The other node to which it was sent last, and the term of that leader: only this node's answer counts. */
   sentTo: NodeId = 0;
   sentTerm: Term = 0;
@@ -70,8 +75,25 @@ export class EntryJob extends Job {
     if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
     if (!this.mayBeLogged) return this.deadlineMs;
     const untilMs = this.deadlineMs - Math.max(0, this.timeoutMs - windowMs);
-    // The deadline of a blocking request includes its wait, which may have no end.
-    return this.heldSinceMs === 0 ? untilMs : Math.min(untilMs, this.heldSinceMs + windowMs);
+    // The deadline of a blocking request includes its wait, which may have no end. Replicas keep replies for some
+    // seconds beyond the window, which is the time that it takes to notice a lost link.
+    const heldSinceMs = this.heldSinceMs || Number.POSITIVE_INFINITY;
+    return Math.min(untilMs, Math.min(heldSinceMs, this.#inDoubtSinceMs + SILENCE_MAX_MS) + windowMs);
+  }
+
+  /**
+   * The attempt has ended without a reply. Its node was last heard from at `heardMs`. An earlier attempt stays in doubt
+   * unless that node has surely received this one: it would have closed the link by then if nothing had arrived.
+   */
+  endAttempt(heardMs: number): void {
+    this.isRetry = true;
+    if (!this.mayBlock) return;
+    if (heardMs - this.repeatedMs > SILENCE_MAX_MS) this.#inDoubtSinceMs = heardMs;
+    if (this.loggedMs === null) return;
+    // This node has served it as the leader, and has shortened its deadline for the commit. It may have to wait again.
+    this.#inDoubtSinceMs = this.loggedMs;
+    this.loggedMs = null;
+    this.deadlineMs = Math.max(this.deadlineMs, this.work.deadlineMs);
   }
 
   /**
@@ -124,23 +146,8 @@ export class Route {
     return this.isDurable ? `partition ${this.group}` : 'the ephemeral class';
   }
 
-  hold(job: EntryJob, nowMs: number): void {
-    job.heldSinceMs = nowMs;
-    this.held.push(job);
-  }
-
   /** Removes the requests that wait for a leader, and returns them in order of submission. */
   takeHeld(): readonly EntryJob[] {
     return this.held.splice(0).sort((a, b) => a.counter - b.counter);
-  }
-
-  /** All requests that were sent (to `node`, if given) and not answered wait again. They may have been applied. */
-  recallInflight(nowMs: number, node: NodeId = 0): void {
-    for (const job of this.inflight.values()) {
-      if (node !== 0 && job.sentTo !== node) continue;
-      this.inflight.delete(job.counter);
-      job.isRetry = true;
-      this.hold(job, nowMs);
-    }
   }
 }

@@ -30,6 +30,7 @@ function spec(name: string): DataCommand {
 }
 
 const CALLS: Readonly<Record<string, readonly string[]>> = {
+  BLPOP: ['BLPOP', 'k', '0'],
   DEL: ['DEL', 'other'],
   INCR: ['INCR', 'k'],
   GET: ['GET', 'other'],
@@ -46,6 +47,7 @@ class World {
   nowMs = 0;
   /** Time that the monotonic clock has missed. */
   suspendedMs = 0;
+  silenceMs = 0;
   readonly sent: Sent[] = [];
   readonly here: EntryJob[] = [];
   readonly cancelled: string[] = [];
@@ -87,6 +89,7 @@ class World {
       node: SELF,
       sessionIsIdle: () => this.onIdle(),
       bootEpoch: 5,
+      silenceMs: () => this.silenceMs,
       commandTimeoutMs: () => TIMEOUT_MS,
       progress: { lastProgressTo: () => this.graceUntilMs - TIMEOUT_MS },
       replicas: replicasOf(topology, () => replica),
@@ -114,7 +117,7 @@ class World {
     this.link.messenger.received(from, UNBLOCK_ANSWER.kind, encode(UNBLOCK_ANSWER.schema, { id, wasWaiting }));
   }
 
-  submit(name: string, text = name, more: Pick<Work, 'sinceMs'> = {}): Work {
+  submit(name: string, text = name, more: Partial<Work> = {}): Work {
     const work: Work = {
       call: { command: spec(name), argv: (CALLS[name] ?? []).map((word) => Buffer.from(word)), database: 0 },
       transaction: null,
@@ -471,6 +474,55 @@ describe('router', () => {
       world.sent.filter(({ to }) => to === 3).map(({ job }) => job.call?.command.name),
       ['GET', 'INCR'],
     );
+  });
+
+  describe('with a write that waits for a key', () => {
+    let world: World;
+    let term: number;
+    const elect = () => world.router.leaderServes(GROUP, 2 + (term % 2), ++term);
+
+    beforeEach(() => {
+      [world, term] = [new World(), 0];
+      elect();
+      world.submit('BLPOP', 'pop', { deadlineMs: Number.POSITIVE_INFINITY });
+      world.pass(60_000);
+    });
+
+    it('repeats it at any number of leaders', () => {
+      for (let i = 0; i < 2 * SENDS_MAX; i++) {
+        elect();
+        world.pass(5_000);
+      }
+      assert.deepEqual([world.sent.length, world.replies], [1 + 2 * SENDS_MAX, []]);
+    });
+
+    it('does not repeat it if its leader was last heard from so long ago that the reply may be forgotten', () => {
+      world.silenceMs = 10_000;
+      elect();
+      world.pass(100);
+      assert.deepEqual([world.sent.length, world.replies], [1, ['pop: UNCERTAIN']]);
+    });
+
+    for (const [pauseMs, replies] of [
+      [0, []],
+      [10_000, ['pop: UNCERTAIN']],
+    ]) {
+      it(`${replies.length === 0 ? 'lets it wait again' : 'does not repeat it'} ${pauseMs} ms after it was served here`, () => {
+        world.isServingHere = true;
+        world.router.leaderServes(GROUP, SELF, ++term);
+        world.pass(60_000);
+        Object.assign(world.here[0], { loggedMs: world.nowMs, deadlineMs: world.nowMs + TIMEOUT_MS });
+        world.nowMs += pauseMs;
+        elect();
+        world.pass(60_000);
+        assert.deepEqual([world.sent.length, world.replies], [2 - replies.length, replies]);
+      });
+    }
+
+    it('gains no time for it by repetitions that may not have arrived', () => {
+      for (world.silenceMs = 4_000; term < 5; world.pass(4_000)) elect();
+      assert.deepEqual([world.sent.length, world.replies], [3, ['pop: UNCERTAIN']]);
+    });
   });
 
   it('repeats a write from after a suspension, even if nothing else happened since then', () => {

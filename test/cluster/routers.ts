@@ -24,6 +24,7 @@ export function routerOf(topology: LiveTopology, host: Partial<RouterHost> & Pic
     bootEpoch: 1,
     commandTimeoutMs: () => 5_000,
     retryWindow: { ms: 5_000 },
+    silenceMs: () => 0,
     replicas: new Map(),
     peers: {
       sendRequest: () => assert.fail('nothing is sent'),

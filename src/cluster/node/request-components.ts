@@ -76,6 +76,7 @@ export function createRequestComponents(options: ClusterNodeOptions, inputs: Req
     commandTimeoutMs,
     replicas,
     peers: remoteLeaders,
+    silenceMs: (other) => transport.silenceMs(other),
     retryWindow: new RetryWindow(messenger, clock, topology, commandTimeoutMs()),
     namesClient: (job) => job.mayTakeLock(settings.values['lock-keys'] !== ''),
     alarm,

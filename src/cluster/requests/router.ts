@@ -39,6 +39,8 @@ export interface RequestSender extends WaitSender {
 export interface RouterHost extends SessionJobsHost, BlockingHost {
   readonly timers: Pick<Timers, 'endOfTick'>;
   readonly peers: RequestSender;
+  /** Time since the last data from another node, in ms. */
+  readonly silenceMs: (node: NodeId) => number;
   readonly retryWindow: Pick<RetryWindow, 'ms'>;
   /** `released` publishes the messages that an answer carries, and returns the answer itself. */
   readonly pubsub: { released(reply: Reply): Reply };
@@ -88,7 +90,6 @@ export class Router implements JobOwner {
       // The replica has not noticed yet that there is a later leader: its requests are retried there.
       if (replica?.isListed === false && replica.core.role === 'leader') resign(replica);
     }
-    const nowMs = this.#host.clock.monotonicMs();
     const routes = groups.flatMap((group) => this.#routes.byGroup.get(group) ?? []);
     const merged = this.#routes.follow(groups);
     for (const route of routes) {
@@ -98,11 +99,7 @@ export class Router implements JobOwner {
         job.isRouteOutdated = true;
         job.work.mark.hold();
       }
-      for (const job of route.inflight.values()) {
-        if (this.#routes.currentRouteOf(job) === route || !route.inflight.delete(job.counter)) continue;
-        job.isRetry = true;
-        this.#hold(job, nowMs);
-      }
+      this.#recall(route, (job) => this.#routes.currentRouteOf(job) !== route);
       for (const job of route.takeHeld()) this.#hold(job, job.heldSinceMs);
     }
     for (const group of merged) this.#host.leaderChanged(group);
@@ -172,8 +169,19 @@ export class Router implements JobOwner {
       return;
     }
     job.route = this.#routes.currentRouteOf(job);
-    job.route.hold(job, sinceMs);
+    job.heldSinceMs = sinceMs;
+    job.route.held.push(job);
     this.#wakeAt(this.#host.clock.monotonicMs() + HELD_AGAIN_MS);
+  }
+
+  /** These unanswered requests wait for a leader again. They may have been applied. */
+  #recall(route: Route, isAffected: (job: EntryJob) => boolean): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    for (const job of route.inflight.values()) {
+      if (!isAffected(job) || !route.inflight.delete(job.counter)) continue;
+      job.endAttempt(nowMs - this.#host.silenceMs(job.sentTo));
+      this.#hold(job, nowMs);
+    }
   }
 
   #send(job: EntryJob): boolean {
@@ -186,6 +194,7 @@ export class Router implements JobOwner {
       // `runDue`.
       if (job.repeatUntilMs(this.#host.retryWindow.ms) <= now) return false;
       if (job.takenMs >= 0) job.waitedMs = now - job.takenMs;
+      job.repeatedMs = now;
     }
     if (route.leader === this.#host.node) {
       const replica = this.#host.replicas.get(route.group);
@@ -210,9 +219,11 @@ export class Router implements JobOwner {
     return !this.#abandoned.has(job.work) && !this.isDelayingRetries;
   }
 
-  /** A next leader may be known already, and would not be announced again. */
+  /** A replica has returned the job. A next leader may be known already, and would not be announced again. */
   #holdAgain(job: EntryJob): void {
-    this.#hold(job, this.#host.clock.monotonicMs());
+    const nowMs = this.#host.clock.monotonicMs();
+    job.endAttempt(nowMs);
+    this.#hold(job, nowMs);
     const { route } = job;
     if (route.isDrainDue) return;
     route.isDrainDue = true;
@@ -245,7 +256,6 @@ export class Router implements JobOwner {
 
   retry(job: Job): void {
     assert(job instanceof EntryJob, 'the router owns the jobs that it made');
-    job.isRetry = true;
     if (!job.isCancelled) this.#holdAgain(job);
   }
 
@@ -278,7 +288,6 @@ export class Router implements JobOwner {
       this.#returnToSession(job);
       return;
     }
-    job.isRetry = true;
     if (route.term === answer.term) route.leader = 0;
     this.#holdAgain(job);
   }
@@ -293,7 +302,7 @@ export class Router implements JobOwner {
       // by itself, but perhaps not in this tick.
       const replica = this.#host.replicas.get(group);
       if (node !== this.#host.node && replica !== undefined && replica.term <= term) resign(replica);
-      route.recallInflight(this.#host.clock.monotonicMs());
+      this.#recall(route, () => true);
     }
     route.leader = node;
     route.term = term;
@@ -310,8 +319,7 @@ export class Router implements JobOwner {
   nodeLost(node: NodeId): void {
     for (const route of this.#routes.byGroup.values()) {
       if (route.leader === node) route.leader = 0;
-      route.recallInflight(this.#host.clock.monotonicMs(), node);
-      if (route.held.length > 0) this.#wakeAt(this.#host.clock.monotonicMs() + HELD_AGAIN_MS);
+      this.#recall(route, ({ sentTo }) => sentTo === node);
     }
   }
 

@@ -89,6 +89,8 @@ export class Job implements RequestId {
   observedIndex: LogIndex = 0;
   /** Index of the entry in which an earlier attempt of this request was applied; 0 otherwise. */
   appliedAt: LogIndex = 0;
+  /** Monotonic ms at which the reply went into the log, if the command may wait for a key. */
+  loggedMs: number | null = null;
   /** Evaluations that ended in waiting for a key. */
   waits = 0;
   /** Data that those evaluations have left for the next one: see View. */

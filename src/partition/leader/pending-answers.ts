@@ -90,6 +90,7 @@ export class PendingAnswers {
     if (mayLoseReply(this.#host, job)) {
       this.record(job, reply === OK ? ENCODED_OK : encodeReply(reply, job.protocol));
     }
+    if (job.call?.command.mayBlock === true) job.loggedMs = this.#host.clock.monotonicMs();
     if (job.waits !== 0) job.deadlineMs = this.#host.clock.monotonicMs() + this.#host.commandTimeoutMs;
     this.#awaitDeadline(job);
   }
