@@ -52,6 +52,26 @@ describe('the rules of the balancer', () => {
     assert.equal(nextImprovement(withRates(20_000, 19_000, 6_000)), null);
   });
 
+  describe('split by size', () => {
+    const { list, ...rest } = withRates();
+    const loadOf = (bytes: number) => ({ bytes, requestsPerSecond: 0, sizeSlot: 100, requestSlot: 0 });
+    const loads = new Map([1, 2, 3].map((id) => [id, loadOf(id === 2 ? 2 ** 31 : 2 ** 30)]));
+    for (const [when, more] of Object.entries({
+      'of three': {},
+      'that is pinned': { list: { ...list, pinned: [1, 2, 3] } },
+      'while a node without replicas is away': { list: withNode(list, member(4)), isUp: (id) => id !== 4 },
+    })) {
+      it(`the largest partition ${when}`, () => {
+        const step = nextImprovement({ ...rest, list, loads, ...more });
+        assert.deepEqual([step?.kind, step?.partition], ['split', 2]);
+      });
+    }
+
+    it('no partition that lacks a replica', () => {
+      assert.equal(nextImprovement({ ...rest, list, loads, isUp: (id) => id !== 3 }), null);
+    });
+  });
+
   it('come to rest with each partition on distinct nodes, in as many zones as there are @slow', () => {
     for (const seed of SEEDS) {
       const before = drawn(seed, { zones: ['a', 'b', 'c', 'd'] });

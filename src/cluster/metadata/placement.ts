@@ -27,6 +27,10 @@ export function holdersOf(list: MemberList, partition: GroupId): readonly NodeId
   return [...wantedOf(list, partition), ...(list.moves?.[partition] ?? [])];
 }
 
+export function areHoldersUp(list: MemberList, partitions: readonly GroupId[], isUp: IsUp): boolean {
+  return partitions.every((partition) => holdersOf(list, partition).every(isUp));
+}
+
 export function isMoving(list: MemberList, partition: GroupId): boolean {
   return list.moves?.[partition] !== undefined;
 }

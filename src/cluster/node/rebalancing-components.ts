@@ -57,8 +57,7 @@ export function createRebalancingComponents(
       mustSucceed(await components.calls.call(group, confirmSpec, []));
     },
   });
-  const areAllUp = (): boolean => topology.others.every(isUp);
-  const splits = new Splits({ ...host, areAllUp });
+  const splits = new Splits(host);
   const splitDefaults = new SplitDefaults({ ...host, disk: platform.disk, dataDirectory, settings });
   const merges = new Merges({
     ...host,
@@ -67,7 +66,7 @@ export function createRebalancingComponents(
     carryOutDecisions: (replica) => components.transactions.abandoned.carryOutDecisions(replica),
   });
   const factsOf = (group: GroupId) => components.calls.call(group, mergeFactsSpec, []).then(mergeFactsOf);
-  const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, areAllUp, factsOf }, pair);
+  const merge = (pair: readonly [GroupId, GroupId]) => requestMerge({ ...host, factsOf }, pair);
   const relations = new KeyRelations({ ...host, settings, text: components.metadata.relations });
   const postponed = new PostponedSplits({ ...host, messenger, space });
   const loadMetrics = new LoadMetrics({

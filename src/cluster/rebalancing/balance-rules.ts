@@ -10,6 +10,7 @@ import type { GroupId, NodeId, Slot } from '../../base/ids.ts';
 import { PARTITIONS_MAX, withLeader } from '../metadata/member-list.ts';
 import {
   activeNodes,
+  areHoldersUp,
   isMoving,
   type IsUp,
   type Move,
@@ -146,12 +147,15 @@ function spreadZones(situation: Situation, partitions = movable(situation)): Bal
 function splitOne(situation: Situation): BalanceStep | null {
   const { list, loads, isUp, isLongBusy } = situation;
   const { length: count } = partitionsOf(list);
-  if (count >= PARTITIONS_MAX || !list.nodes.every(({ id }) => isUp(id))) return null;
+  if (count >= PARTITIONS_MAX) return null;
   const maySpread = count < activeNodes(list).length * BUSY_PARTITIONS_PER_NODE;
-  for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of loads) {
-    if (list.pinned?.includes(partition) === true) continue;
+  const largestFirst = [...loads].sort(([, a], [, b]) => b.bytes - a.bytes);
+  for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of largestFirst) {
+    if (!areHoldersUp(list, [partition], isUp)) continue;
     if (sizeSlot !== 0)
       return { kind: 'split', partition, at: sizeSlot, reason: `${megabytes(bytes)} are more than split-size` };
+    // A split by load is of use only if a half may move afterwards.
+    if (list.pinned?.includes(partition) === true) continue;
     if (requestSlot !== 0 && maySpread && isLongBusy(partition) && mayShed(situation, partition)) {
       const reason = `${requestsPerSecond} requests a second are more than split-load`;
       return { kind: 'split', partition, at: requestSlot, reason };
@@ -171,7 +175,7 @@ function mayShed(situation: Situation, partition: GroupId): boolean {
 }
 
 function mergeTwo({ list, coldPair, isUp }: Situation): BalanceStep | null {
-  if (coldPair === undefined || !list.nodes.every(({ id }) => isUp(id))) return null;
+  if (coldPair === undefined || !areHoldersUp(list, coldPair, isUp)) return null;
   const [partition, other] = coldPair;
   return { kind: 'merge', partition, other, reason: 'together they have less than merge-size, and few requests' };
 }

@@ -109,7 +109,9 @@ export class Balancer {
     return {
       state: this.#stopped() ?? this.#waiting() ?? (steps.length === 0 ? 'balanced' : 'working'),
       steps: steps.map((step) => ({ action: actionOf(list, step), reason: step.reason })),
-      postponed: this.#host.postponed.all.filter(({ partition }) => list.pinned?.includes(partition) !== true),
+      postponed: this.#host.postponed.all.filter(
+        ({ partition, setting }) => setting === 'split-size' || list.pinned?.includes(partition) !== true,
+      ),
     };
   }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/platform.ts';
 import { type MergeFacts, obstacleTo } from '../../partition/replica/freezing.ts';
 import type { Members } from '../members/members.ts';
 import { hasNumbersToMerge, NUMBERS_MAX, withMerging } from '../metadata/merge-list.ts';
-import { factorOf, isMoving } from '../metadata/placement.ts';
+import { areHoldersUp, factorOf, isMoving, type IsUp } from '../metadata/placement.ts';
 import type { ListedMerge, LiveTopology } from '../topology.ts';
 import { postpone, refuse } from './refusals.ts';
 
@@ -12,7 +12,7 @@ export interface MergeRequestHost {
   readonly clock: Clock;
   readonly topology: LiveTopology;
   readonly members: Pick<Members, 'change'>;
-  readonly areAllUp: () => boolean;
+  readonly isUp: IsUp;
   /** Asks the leader. Rejects with ReplyError. */
   readonly factsOf: (group: GroupId) => Promise<MergeFacts>;
 }
@@ -22,8 +22,8 @@ export async function requestMerge(
   host: MergeRequestHost,
   [staying, other]: readonly [GroupId, GroupId],
 ): Promise<void> {
-  const { clock, topology, members, areAllUp, factsOf } = host;
-  if (!areAllUp()) postpone('a member is away');
+  const { clock, topology, members, isUp, factsOf } = host;
+  if (!areHoldersUp(topology.list, [staying, other], isUp)) postpone('a member is away');
   mustBePair(topology, [staying, other]);
   const askedMs = clock.monotonicMs();
   const facts = await Promise.all([factsOf(staying), factsOf(other)]);

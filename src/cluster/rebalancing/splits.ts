@@ -18,6 +18,7 @@ import { isDamage } from '../../partition/damage.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { splitPartition } from '../../partition/replica/splitting.ts';
 import { PARTITIONS_MAX, withSplit } from '../metadata/member-list.ts';
+import { areHoldersUp, type IsUp } from '../metadata/placement.ts';
 import type { ListedSplit, LiveTopology, MemberList } from '../topology.ts';
 import type { Members } from '../members/members.ts';
 import { SingleBackgroundTask } from '../single-background-task.ts';
@@ -46,7 +47,7 @@ export interface SplitsHost {
   readonly log: Logger;
   readonly members: Pick<Members, 'change'>;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly areAllUp: () => boolean;
+  readonly isUp: IsUp;
 }
 
 export class Splits {
@@ -64,8 +65,8 @@ export class Splits {
 
   /** Resolves when the split is decided. `at`: null = in the middle. Rejects with ReplyError. */
   async begin(group: GroupId, at: Slot | null): Promise<void> {
-    const { topology, members, areAllUp } = this.#host;
-    if (!areAllUp()) postpone('a member is away');
+    const { topology, members, isUp } = this.#host;
+    if (!areHoldersUp(topology.list, [group], isUp)) postpone('a member is away');
     await members.change((list) => {
       const partition = topology.partitions.find(({ id }) => id === group);
       if (partition === undefined) refuse(`there is no partition ${group}`);
