@@ -4,6 +4,7 @@ import { Members } from '../../src/cluster/members/members.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { carriedAnswersKey } from '../../src/partition/records/carried-answers.ts';
 import { SCAN_CONCURRENCY } from '../../src/partition/records/split-scan.ts';
+import { splitPartition } from '../../src/partition/replica/splitting.ts';
 import { ErrorReply, OK } from '../../src/resp/reply.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
@@ -158,6 +159,34 @@ describe('a split', () => {
       await scene.close();
     });
   }
+
+  it('counts the keys between two long commands', async () => {
+    const scene = await Scene.start({ values: { partitions: 1 } });
+    const { time } = scene.cluster;
+    const replica = scene.replicaAt('n1', 1);
+    let outcome;
+    const isPauseDue = (): boolean => {
+      const host = { timers: time, adopt: () => Promise.resolve(false) };
+      outcome ??= Promise.resolve().then(() => splitPartition(replica, { at: 100, group: 2 }, host));
+      return true;
+    };
+    Object.assign(time, { isPauseDue });
+    for (let i = 0; i < 3; i++) scene.client.send('EXISTS', ...'k'.repeat(200));
+    await time.until(() => scene.client.replies.length === 3);
+    assert.deepEqual(await scene.cluster.finished(outcome), { reason: 'the member list could not be changed' });
+    await scene.close();
+  });
+
+  it('does not wait for a node without replicas of the partition', async () => {
+    const scene = await Scene.start({ members: [...THREE, 'n4'], values: { partitions: 1 } });
+    await scene.stop('n4');
+    await scene.cluster.time.pass(1_000);
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER SPLIT 1'), OK);
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    await scene.start('n4');
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    await scene.close();
+  });
 
   it('is refused while a node is away', async () => {
     const cluster = new SmallCluster({ members: ['n1', 'n2', 'n3'], values: { partitions: 1 } });

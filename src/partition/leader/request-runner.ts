@@ -195,13 +195,17 @@ export class RequestRunner {
     this.#isRunningReady = false;
   }
 
-  /** Continues the open evaluation, and then starts deferred requests while the new slice lasts. */
+  /**
+   * Continues the open evaluation, or else starts deferred requests while the new slice lasts. It never does both,
+   * because a series of long evaluations would then leave no instant for background work.
+   */
   nextSlice(): void {
     const { evaluator, scheduler } = this.#parts;
     this.#ordered.release(this.#schedule);
-    if (evaluator.open !== null) this.#continue(evaluator.open);
+    const { open } = evaluator;
+    if (open !== null) this.#continue(open);
     this.runReady();
-    if (!evaluator.isOpen) scheduler.nextSlice(this.#startDeferred);
+    if (open === null && !evaluator.isOpen) scheduler.nextSlice(this.#startDeferred);
   }
 
   readonly #schedule = (job: Job): void => this.#parts.waitTable.schedule(job, this.#isUrgent(job));

@@ -11,6 +11,7 @@
  * (leader/relocations.ts), and does not split while it keeps an old version of such a key.
  */
 import type { GroupId, Slot } from '../../base/ids.ts';
+import { endOfTick } from '../../base/pause.ts';
 import type { Timers } from '../../base/platform.ts';
 import { untilOver } from '../../storage/data/timed-read.ts';
 import { decodePartitionState } from '../records/partition-state.ts';
@@ -49,6 +50,7 @@ export async function splitPartition(
   { at, group }: { readonly at: Slot; readonly group: GroupId },
   { timers, adopt }: SplittingHost,
 ): Promise<SplitOutcome> {
+  while (isBrieflyBusy(replica)) await endOfTick(timers);
   if (!areVotersReady(replica)) return VOTER_MISSING;
   const leader = replica.leadership.activeLeaderState();
   if (leader === null) return LEADER_CHANGED;
@@ -94,6 +96,12 @@ export function areVotersReady({ core, members }: Replica): boolean {
   return (
     !members.isChanging && voters.every(({ isThere, hasMemory, state }) => isThere && hasMemory && state !== 'snapshot')
   );
+}
+
+/** True during an evaluation that spans ticks, unless it has exceeded `lua-time-limit`. */
+function isBrieflyBusy({ leadership }: Replica): boolean {
+  const leader = leadership.activeLeaderState();
+  return leader?.isOpen === true && leader.view.script?.isSlow !== true;
 }
 
 /** Null if the state as of that entry is not available. */
