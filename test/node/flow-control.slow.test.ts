@@ -1,7 +1,7 @@
 /** Complete nodes in virtual time, whose stores take entries more slowly than clients can write them. */
 import assert from 'node:assert/strict';
-import { ErrorReply } from '../../src/resp/reply.ts';
-import { Scene, THREE } from './scene.ts';
+import { ErrorReply, OK } from '../../src/resp/reply.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 
 const KB = 1024;
 const VALUE = 'x'.repeat(8 * KB);
@@ -15,6 +15,7 @@ describe('flow control', () => {
   let scene: Scene;
   let sentCount: number;
   let loader;
+  let tag: string;
 
   const deviceOf = (name) => scene.cluster.machine(name).device;
   const slowDown = (name) => deviceOf(name).limitWrites(scene.cluster.time, STORED);
@@ -25,7 +26,7 @@ describe('flow control', () => {
     await scene.cluster.time.pass(5_000);
     await scene.lead('n1', 1);
     loader = await scene.cluster.client('n1');
-    sentCount = 0;
+    [sentCount, tag] = [0, ''];
   });
 
   afterEach(async () => {
@@ -40,7 +41,7 @@ describe('flow control', () => {
   async function load(forMs: number, eachStep = () => undefined): Promise<number> {
     const before = loader.replies.length;
     for (let ms = 0; ms < forMs; ms += STEP_MS) {
-      while (sentCount < loader.replies.length + PIPELINE) loader.send('SET', `k${sentCount++}`, VALUE);
+      while (sentCount < loader.replies.length + PIPELINE) loader.send('SET', `${tag}k${sentCount++}`, VALUE);
       await scene.cluster.time.pass(STEP_MS);
       eachStep();
     }
@@ -77,6 +78,25 @@ describe('flow control', () => {
     assert.ok(rate > 0 && rate < STORED / 2, String(rate));
   });
 
+  it('lets the partitions of one leader take turns', async () => {
+    await scene.ask('KAHUNA.CLUSTER SPLIT 1');
+    await scene.until('1: 0-8191', '2: 8192-16383');
+    for (const partition of [1, 2]) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${partition} n1`);
+    deviceOf('n3').writeRateMax = STORED;
+    for (const [flooded, other] of [
+      [LEFT, RIGHT],
+      [RIGHT, LEFT],
+    ]) {
+      tag = flooded;
+      await load(500);
+      for (const length of [30 * KB, 300 * KB]) {
+        scene.client.send('SET', other, 'x'.repeat(length));
+        await load(1_000);
+        assert.deepEqual(scene.client.take(), [OK]);
+      }
+    }
+  });
+
   it('does not let one stalled store set the pace, and names its replica', async () => {
     const end = deviceOf('n3').stall();
     await load(3_000);
@@ -85,6 +105,16 @@ describe('flow control', () => {
     assert.deepEqual(cluster.lags, [{ group: 1, node: 3, phase: 'applying the log', percent: 0, secondsLeft: null }]);
     end();
     await scene.cluster.time.until(() => cluster.lags.length === 0);
+  });
+
+  it('names such a replica to a node as soon as that has started', async () => {
+    const end = deviceOf('n3').stall();
+    await load(3_000);
+    await scene.stop('n2');
+    scene.nodes.get('n3').components.lags.look = () => undefined;
+    await scene.start('n2');
+    await scene.cluster.time.until(() => scene.nodes.get('n2').cluster.lags.some(({ node }) => node === 3), 1_000);
+    end();
   });
 
   it('makes a winner whose store is behind pass the leadership on', async () => {

@@ -18,26 +18,32 @@ describe('a full log', () => {
     release: ['KAHUNA.LOCK', 'RELEASE', 'lock', 'me'],
     library: ['PEXPIRE', 'mutex', '3000'],
     acquire: ['KAHUNA.LOCK', 'ACQUIRE', 'other', 'me', 'PX', '3000'],
+    macquire: ['KAHUNA.LOCK', 'MACQUIRE', '2', 'a', 'b', 'me', 'PX', '3000'],
     small: ['SET', 'k', 'v'],
     large: ['SET', 'k', 'v'.repeat(900)],
   };
   const names = Object.keys(WRITES);
 
   for (const [fullness, passing] of [
-    [1.1, 5],
-    [1.24, 4],
+    [1.1, 6],
+    [1.24, 5],
     [FULLNESS_MAX.shortest, 3],
     [FULLNESS_MAX.lease, 0],
   ]) {
-    it(`at ${fullness} times its limit delays ${names.slice(passing).join(', ')} until all have headroom`, async () => {
+    it(`at ${fullness} times its limit delays ${names.slice(passing).join(', ')}, and only acquisitions go on before all have headroom`, async () => {
       const leader = await TestLeader.create();
       await leader.ask('KAHUNA.LOCK', 'ACQUIRE', 'lock', 'me', 'PX', '3000');
       await leader.ask('SET', 'mutex', 'me', 'NX', 'PX', '3000');
       await servedAt(leader, fullness);
       for (const [name, argv] of Object.entries(WRITES)) leader.submit(name, argv);
       assert.deepEqual(await servedAt(leader, fullness), names.slice(0, passing));
-      assert.deepEqual(await servedAt(leader, 1), []);
-      assert.deepEqual(await servedAt(leader, 0.9), names.slice(passing));
+      const delayed = names.slice(passing);
+      const acquiring = delayed.filter((name) => name.includes('acquire'));
+      assert.deepEqual(await servedAt(leader, 1), acquiring);
+      assert.deepEqual(
+        await servedAt(leader, 0.9),
+        delayed.filter((name) => !acquiring.includes(name)),
+      );
     });
   }
 
@@ -51,6 +57,16 @@ describe('a full log', () => {
     await leader.settle();
     assert.match(leader.answers.join(), /late: -TRYAGAIN the request timed out in the queue/);
     assert.equal(await leader.ask('INCR', 'n'), ':2');
+  });
+
+  it('lets a delayed write go on between long evaluations that follow each other', async () => {
+    const leader = await TestLeader.create();
+    await servedAt(leader, 2);
+    leader.submit('write', ['SET', 'k', 'v']);
+    leader.pauses = () => true;
+    for (const name of ['first', 'second']) leader.submit(name, ['EXISTS', ...'k'.repeat(200)]);
+    await servedAt(leader, 0);
+    assert.deepEqual([leader.replies.get('first'), leader.replies.get('second')], [0, 200]);
   });
 
   it('keeps no more very long writes waiting than the node has memory for', async () => {

@@ -4,8 +4,8 @@
  *
  * Writes may overfill the log a little, and shorter ones further. So a bulk load stops before the writes that are
  * shorter than its own. Renewals and releases of locks may go furthest. A write that has waited continues only when
- * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out. Acquisitions of
- * locks do not wait for the rest of the queue.
+ * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out. Only acquisitions of
+ * locks continue as soon as a new one would pass.
  *
  * Long writes go on one at a time, and only while few of their bytes are uncommitted, so that short writes pass.
  *
@@ -110,10 +110,10 @@ export class WriteQueue implements JobHolder {
 
   *#resumeAll(): Task {
     while (this.#waiting.size > 0) {
-      if (this.#parts.answers.fullnessForShort < 1) {
-        this.#resumeFirst(this.#waiting);
-        this.#resumeFirst(this.#acquiring);
-      } else this.#host.pressure.noteWaitForHeadroom();
+      const fullness = this.#parts.answers.fullnessForShort;
+      if (fullness < FULLNESS_MAX.shortest) this.#resumeFirst(this.#acquiring);
+      if (fullness < 1) this.#resumeFirst(this.#waiting);
+      else this.#host.pressure.noteWaitForHeadroom();
       yield 'stalled';
     }
     this.#hasTask = false;
@@ -182,5 +182,6 @@ function shortnessOf(job: Job): number {
 }
 
 function isAcquiring({ call }: Job): boolean {
-  return call?.command.lease?.verb === 'ACQUIRE';
+  const verb = call?.command.lease?.verb;
+  return verb === 'ACQUIRE' || verb === 'MACQUIRE';
 }
