@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import type { RunningNode } from '../../src/node/compose.ts';
 import { LOG_BYTES_MAX } from '../../src/partition/limits.ts';
-import { fieldsOf, Status } from '../../src/resp/reply.ts';
+import { fieldsOf, OK, Status } from '../../src/resp/reply.ts';
 import { describeLagging } from '../../src/server/health/lagging-replicas.ts';
 import { LEFT, RIGHT, Scene } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
@@ -23,6 +23,24 @@ describe('a node that comes back', () => {
     await scene.cluster.time.until(() => cluster.hasCaughtUp);
     const counts = cluster.partitions().map(({ id }) => scene.replicaAt('n3', id).appliedState.keyCounts[0]);
     assert.equal(counts[0] + counts[1], 20);
+    await scene.close();
+  });
+
+  it('has not caught up while it lacks entries of a partition that moves between two other nodes', async () => {
+    const scene = await Scene.start({ members: [...MEMBERS, 'n4'], latencyMs: 20, values: { partitions: 1 } });
+    await scene.ask(`SET long ${'x'.repeat(100_000)}`);
+    await scene.ask('CONFIG SET snapshot-rate 1000');
+    await scene.stop('n2');
+    assert.deepEqual(await scene.ask('KAHUNA.CLUSTER MOVE 1 FROM n3 TO n4'), OK);
+    await scene.ask('SET k v');
+    await scene.start('n2');
+    const { core } = scene.replicaAt('n2', PARTITION);
+    core.step = () => undefined;
+    await scene.cluster.time.pass(5_000);
+    const { cluster } = scene.nodes.get('n2');
+    assert.deepEqual([cluster.isReady, cluster.hasCaughtUp], [true, false]);
+    delete core.step;
+    await scene.cluster.time.until(() => cluster.hasCaughtUp);
     await scene.close();
   });
 
@@ -136,6 +154,21 @@ describe('a node that gets a snapshot while clients write more than the log keep
     assert.match(describeLagging(partitions).join(), expected);
     await writeUntil(0.1 * RATE, () => cluster.lags.length === 0);
     await endsWithAllKeys();
+  });
+
+  it('is named without a gap while the leader changes', async () => {
+    const { cluster } = scene.nodes.get('n2');
+    await scene.cluster.time.until(() => cluster.lags.length > 0);
+    await scene.ask('CONFIG SET snapshot-rate 1000');
+    for (const name of ['n1', 'n2']) scene.nodes.get(name).components.snapshotSender.send = () => undefined;
+    for (const name of ['n2', 'n1', 'n2']) {
+      await scene.ask(`KAHUNA.CLUSTER TRANSFER ${PARTITION} ${name}`);
+      for (let ms = 0; ms < 3_300; ms += 50) {
+        assert.notDeepEqual(cluster.lags, []);
+        await scene.cluster.time.pass(50);
+      }
+    }
+    await scene.close();
   });
 
   it('gets the rest of the entries if it starts again in between', async () => {

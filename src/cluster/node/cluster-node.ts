@@ -4,7 +4,7 @@
  */
 import type { Replica } from '../../partition/replica/replica.ts';
 import type { LoadProbes } from '../members/health/load-probes.ts';
-import type { Slot, Timestamp } from '../../base/ids.ts';
+import type { GroupId, Slot, Timestamp } from '../../base/ids.ts';
 import type { Unblocking } from '../../partition/evaluate/job.ts';
 import type { Engine } from '../../partition/replica/engine.ts';
 import type { Reply } from '../../resp/reply.ts';
@@ -135,11 +135,13 @@ export class ClusterNode implements Cluster {
     return this.#components.lags.all;
   }
 
-  /** The replicas on this node that their groups count on. While a partition moves here, its old replicas still vote. */
+  /** The replicas on this node that their groups count on. One that moves here counts once it votes. */
   #neededReplicas(): readonly (Replica | undefined)[] {
     const { metadata, partitions, list, self } = this.#topology;
+    const votesIn = (id: GroupId): boolean =>
+      this.engine.replicas.get(id)?.core.confState.voters.includes(self.id) === true;
     return [metadata, ...partitions]
-      .filter(({ id, replicas }) => replicas.includes(self.id) && !isMoving(list, id))
+      .filter(({ id, replicas }) => replicas.includes(self.id) && (!isMoving(list, id) || votesIn(id)))
       .map(({ id }) => this.engine.replicas.get(id));
   }
 

@@ -54,12 +54,17 @@ export class ReplicaLags {
   #byReplica: ReadonlyMap<string, ReplicaLag> = new Map();
   /** For each phase in progress, the most that was left of it, and when. */
   #peaks = new Map<string, { readonly left: number; readonly atMs: number }>();
-  readonly #committed = new WeakMap<Replica, LogIndex>();
+  /** What the previous look found. */
+  readonly #before = new WeakMap<Replica, { readonly commitIndex: LogIndex; readonly ofFollowers: readonly Work[] }>();
   #lookedMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: ReplicaLagsHost) {
     this.#host = host;
     host.messenger.on(REPLICA_LAGS, (from, lags) => this.#take(from, lags));
+    host.messenger.onLinkUp((node) => {
+      const own = this.#reports.get(host.node) ?? [];
+      if (own.length > 0) host.messenger.send(node, REPLICA_LAGS, own);
+    });
     host.messenger.onLinkDown((node) => this.#take(node, []));
   }
 
@@ -91,17 +96,25 @@ export class ReplicaLags {
   }
 
   *#workOf(replica: Replica): Generator<Work, void, undefined> {
-    const { node, messenger, flow, leftToSend, leftToInstall, awaitsSnapshot } = this.#host;
+    const { node, flow, leftToInstall } = this.#host;
     const { group, commitIndex, applier, core } = replica;
     const uninstalled = leftToInstall(group);
     if (uninstalled !== undefined) yield { group, node, phase: 'installing a snapshot', left: uninstalled };
     if (applier.pendingBytes > 0 && flow.isBehind(node))
       yield { group, node, phase: 'applying the log', left: applier.pendingBytes };
-    const dueIndex = this.#committed.get(replica) ?? 0;
-    // A new leader does not know yet what its followers have.
-    this.#committed.set(replica, core.role === 'leader' ? commitIndex : 0);
+    const before = this.#before.get(replica);
+    const ofFollowers = [...this.#workOfFollowers(replica, before?.commitIndex ?? 0)];
+    this.#before.set(replica, { commitIndex, ofFollowers });
+    // A former leader repeats its report once, because the next one needs a look of its own.
+    yield* core.role === 'leader' ? ofFollowers : (before?.ofFollowers ?? []);
+  }
+
+  *#workOfFollowers({ group, commitIndex, core }: Replica, dueIndex: LogIndex): Generator<Work, void, undefined> {
+    const { messenger, leftToSend, awaitsSnapshot } = this.#host;
     for (const follower of core.followers()) {
-      const { id, match } = follower;
+      const { id, next, state } = follower;
+      // A new leader knows only what its followers have rejected.
+      const match = follower.match === 0 && state === 'probe' ? next - 1 : follower.match;
       const isBehind = match < dueIndex && messenger.isUp(id);
       const unsent = leftToSend(group, id) ?? (isBehind && awaitsSnapshot(follower) ? 1 : undefined);
       if (unsent !== undefined) yield { group, node: id, phase: 'receiving a snapshot', left: unsent };
