@@ -178,7 +178,7 @@ describe('a request that needs more than fits into memory', () => {
     await leader.ask('SET', 'k', 'x'.repeat(30 * SET_BYTES));
     leader.begin();
     leader.budget.loadBytesMax = 36 * SET_BYTES;
-    const starts = [10, 12, 14, 16, 0, 1].map((i) => i * SET_BYTES);
+    const starts = [10, 12, 14, 16, 18, 20, 22, 24, 0, 1].map((i) => i * SET_BYTES);
     leader.submitTransaction(
       'exec',
       starts.map((start) => ['BITCOUNT', 'k', String(start), String(start + SET_BYTES - 1)]),

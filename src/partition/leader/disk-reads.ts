@@ -24,7 +24,6 @@ import { unloadedBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
-import type { Value } from '../../values/value.ts';
 import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
@@ -68,7 +67,7 @@ export class DiskReads implements JobHolder {
   /** Work under way, by the collection if it concerns all elements, and otherwise by a description of the range. */
   readonly #shared = new Map<LargeCollection | string, Promise<void>>();
   /** The number of elements that the next read of a job reads ahead in a collection. */
-  readonly #readAhead = new WeakMap<Job, Map<LargeCollection, number>>();
+  readonly #readAhead = new WeakMap<Job, Map<LargeCollection | ResidentKey, number>>();
   /** How often each job has waited for elements, by the id of their collection. */
   readonly #rounds = new WeakMap<Job, Map<string, number>>();
 
@@ -164,7 +163,7 @@ export class DiskReads implements JobHolder {
     const { evaluator, waitTable } = this.#parts;
     const resident = evaluator.view.residents.get(namespace, key);
     if (resident === undefined) return;
-    const bytes = widened(wanted, resident.value, job.loads - RANGE_ROUNDS_MAX, this.#bytesLeftFor(job) / 2);
+    const bytes = job.loads > RANGE_ROUNDS_MAX ? this.#widened(wanted, resident, job) : wanted;
     resident.pinCount++;
     try {
       await this.#once(`${bytes.start} ${bytes.end} ${namespace} ${key}`, () => this.#readPages(resident, bytes));
@@ -312,7 +311,7 @@ export class DiskReads implements JobHolder {
     page: ElementPage,
     job: Job | null,
   ): Promise<void> {
-    const count = page.count + (job === null ? 0 : this.#nextReadAhead(job, collection));
+    const count = page.count + (job === null ? 0 : this.#nextReadAhead(job, collection, READ_AHEAD_MIN));
     collection.completeRange(await readElements(source, collection, { cursor: page.cursor, count }));
   }
 
@@ -330,7 +329,7 @@ export class DiskReads implements JobHolder {
     const read = isOrder ? readMembers : readRange;
     let wanted = isOrder ? asked.members : asked;
     if (job !== null && loadedPartOf(collection, asked)?.holds({ ...wanted, count: 0 }) === true)
-      wanted = { ...wanted, count: wanted.count + this.#nextReadAhead(job, collection) };
+      wanted = { ...wanted, count: wanted.count + this.#nextReadAhead(job, collection, READ_AHEAD_MIN) };
     const start = wanted.isReverse === true ? `<${wanted.to}` : `>${wanted.from}`;
     const first = wanted.count <= FIRST_READ_MAX ? wanted : { ...wanted, count: FIRST_READ_MAX, isAll: false };
     await this.#once(`${collection.id} ${isOrder} ${start}`, () => read(source, collection, first));
@@ -341,14 +340,23 @@ export class DiskReads implements JobHolder {
   }
 
   /**
-   * A job that walks through a collection is evaluated again after each read. So it reads twice as far ahead each time
+   * A job that walks through a value is evaluated again after each read. So it reads twice as far ahead each time
    * that it continues a range in memory, and all its evaluations together take linear time.
    */
-  #nextReadAhead(job: Job, collection: LargeCollection): number {
-    const counts = this.#readAhead.get(job) ?? new Map<LargeCollection, number>();
-    const ahead = counts.get(collection) ?? 0;
-    this.#readAhead.set(job, counts.set(collection, Math.max(READ_AHEAD_MIN, 2 * ahead)));
+  #nextReadAhead(job: Job, walked: LargeCollection | ResidentKey, aheadMin: number): number {
+    const counts = this.#readAhead.getOrInsertComputed(job, () => new Map());
+    const ahead = counts.get(walked) ?? 0;
+    counts.set(walked, Math.max(aheadMin, 2 * ahead));
     return ahead;
+  }
+
+  /** A job that keeps asking for pages gets the whole string if that fits into its spare memory, or else reads ahead. */
+  #widened(wanted: ByteRange, resident: ResidentKey, job: Job): ByteRange {
+    const [{ value }, { start, end }] = [resident, wanted];
+    const spareBytes = Math.max(0, Math.floor(this.#bytesLeftFor(job) / 2));
+    if (!isPartialString(value) || unloadedBytes(value) <= spareBytes) return ALL_BYTES;
+    if (start === 0 || value.missingIn({ start: start - 1, end: start }, 1).length > 0) return wanted;
+    return { start, end: end + Math.min(spareBytes, this.#nextReadAhead(job, resident, 2 * (end - start))) };
   }
 
   /** Several requests that need the same work share it. */
@@ -374,19 +382,6 @@ export class DiskReads implements JobHolder {
     this.#readAhead.delete(job);
     this.#parts.results.finish(job);
   }
-}
-
-/**
- * A job that keeps asking would be evaluated again for each range. So it gets the whole string if that fits into the
- * spare memory, and otherwise reads twice as far ahead in each round in which it continues a range.
- */
-function widened(wanted: ByteRange, value: Value | undefined, lateRounds: number, spareBytes: number): ByteRange {
-  if (lateRounds <= 0) return wanted;
-  if (!isPartialString(value) || unloadedBytes(value) <= spareBytes) return ALL_BYTES;
-  const { start, end } = wanted;
-  const isContinued = start > 0 && value.missingIn({ start: start - 1, end: start }, 1).length === 0;
-  const aheadBytes = Math.min(Math.floor(spareBytes), (end - start) * 2 ** lateRounds);
-  return isContinued && aheadBytes > 0 ? { start, end: end + aheadBytes } : wanted;
 }
 
 /** What knows the loaded ranges of that kind; null if they no longer matter. */
