@@ -309,6 +309,26 @@ describe('a node that has lost its disk after a split @slow', () => {
 });
 
 describe('a replica that waits for a copy of its damaged data', () => {
+  it('does not get the rest of a copy whose sender turns out to be damaged', async () => {
+    const members = [...MEMBERS, 'n4', 'n5'];
+    const scene = await Scene.start({
+      members,
+      values: { partitions: 1, 'replication-factor': 5, 'snapshot-rate': 10_000 },
+    });
+    await scene.ask('KAHUNA.CLUSTER TRANSFER 1 n1');
+    await scene.ask(`SET long ${'x'.repeat(50_000)}`);
+    await scene.cluster.time.pass(100);
+    scene.replicaAt('n3', PARTITION).replacement.quarantine('by the test');
+    await scene.cluster.time.pass(2_000);
+    // No other copy can come.
+    for (const { components } of scene.nodes.values()) components.snapshotSender.sendCopy = () => undefined;
+    scene.replicaAt('n1', PARTITION).replacement.quarantine('by the test');
+    await scene.cluster.time.pass(20_000);
+    assert.equal(scene.replicaAt('n3', PARTITION).isQuarantined, true);
+    scene.cluster.failures.length = 0;
+    await scene.close();
+  });
+
   it('takes no more entries when its log is full, and gets them afterwards', async () => {
     const scene = await Scene.start({ members: MEMBERS, values: { partitions: 1, 'snapshot-rate': 1_000 } });
     const { time } = scene.cluster;

@@ -361,7 +361,7 @@ export class SnapshotSender {
       const isUrgent = isNeededForMajority(replica, to, this.#options.peers);
       if (isUrgent) this.#options.pace.noteBusy();
       const records = await (isUrgent ? read() : this.#options.pace.run(read));
-      if (stream.isAnswered || backlog?.isSnapshotCurrent === false) return null;
+      if (stream.isAnswered || backlog?.isSnapshotCurrent === false || replica.isQuarantined) return null;
       const [first] = records;
       if (first === undefined) return { recordCount, chunkCount };
       // The iterator keeps the tables that compactions replace, which could use up the reserve. A node that is full
