@@ -91,7 +91,11 @@ describe('flow control', () => {
       await load(500);
       for (const length of [30 * KB, 300 * KB]) {
         scene.client.send('SET', other, 'x'.repeat(length));
-        await load(1_000);
+        // Reads make the flooded partition look for tokens more often than the other one.
+        await load(1_000, () => {
+          for (let ms = 0; ms < STEP_MS; ms++)
+            scene.cluster.time.after(ms, () => scene.replicaAt('n1', flooded === LEFT ? 1 : 2).wake());
+        });
         assert.deepEqual(scene.client.take(), [OK]);
       }
     }

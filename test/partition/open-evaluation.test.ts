@@ -50,8 +50,7 @@ describe('an evaluation that spans ticks', () => {
       undefined,
     );
     await turn(leader);
-    // Replies to reads leave a round later.
-    assert.deepEqual(leader.answers, ['exec: *3 +OK :1 +OK', 'set: +OK', 'get: $1 1', 'then: $1 2']);
+    assert.deepEqual(leader.answers, ['exec: *3 +OK :1 +OK', 'get: $1 1', 'set: +OK', 'then: $1 2']);
     assert.equal(leader.indices[0], 1);
   });
 

@@ -59,6 +59,21 @@ describe('a full log', () => {
     assert.equal(await leader.ask('INCR', 'n'), ':2');
   });
 
+  it('lets acquisitions go on early only once, so that a flood of them cannot keep it full', async () => {
+    const leader = await TestLeader.create();
+    await servedAt(leader, 2);
+    leader.submit('bulk', ['SET', 'k', 'v']);
+    for (const [name, served] of [
+      ['first', ['first']],
+      ['second', []],
+    ]) {
+      await servedAt(leader, 2);
+      leader.submit(name, ['KAHUNA.LOCK', 'ACQUIRE', name, 'me', 'PX', '3000']);
+      assert.deepEqual(await servedAt(leader, 1.2), served);
+    }
+    assert.deepEqual(await servedAt(leader, 0), ['second', 'bulk']);
+  });
+
   it('lets a delayed write go on between long evaluations that follow each other', async () => {
     const leader = await TestLeader.create();
     await servedAt(leader, 2);

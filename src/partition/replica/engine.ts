@@ -394,9 +394,6 @@ export class Engine {
       }
       nextMs = Math.min(nextMs, quiescence.dueMs);
     }
-    // Leaders share the tokens of flow control. In a fixed order, the first could take all of them for ever.
-    const awake = this.#awake;
-    if (awake.length > 1) awake.push(...awake.splice(0, this.#options.platform.random.u32() % awake.length));
     for (const storage of this.#classes) nextMs = Math.min(nextMs, storage.runDue());
     this.#alarm.at(nextMs);
   }

@@ -11,13 +11,14 @@
  *
  * Invariants:
  * - No debt delays a renewal or a release. One long write delays short ones by at most SHORT_DEBT_MS.
+ * - Groups that wait for one bucket take turns.
  * - Nodes that are sick or stalled are ignored, as long as the others are a majority.
  */
 import type { NodeId } from '../../../base/ids.ts';
 import type { Clock } from '../../../base/platform.ts';
 import * as s from '../../../base/schema.ts';
-import { FULLNESS_MAX } from '../../../partition/limits.ts';
-import type { WriteFlow } from '../../../partition/leader/flow/log-pressure.ts';
+import { FULLNESS_MAX, HEADROOM_RETRY_MS } from '../../../partition/limits.ts';
+import type { WriteFlow, Writer } from '../../../partition/leader/flow/log-pressure.ts';
 import type { Replica } from '../../../partition/replica/replica.ts';
 import type { DataStore } from '../../../storage/data/types.ts';
 import { defineMessage } from '../../message-table.ts';
@@ -54,11 +55,23 @@ class Allowance {
   readonly backlog: TokenBucket;
   /** Monotonic ms at which long writes may go on. */
   longPaidMs = 0;
+  /** The writers that wait, in the order of their turns, each with the monotonic ms at which it last asked. */
+  readonly turns = new Map<Writer, number>();
 
   constructor(clock: Clock, report: Report) {
     this.report = report;
     this.writes = new TokenBucket(clock, () => this.report.bytesPerSecond, SHORT_DEBT_MS);
     this.backlog = new TokenBucket(clock, () => this.report.bytesPerSecond);
+  }
+
+  /** True while there is a debt, or it is the turn of another writer that still asks. */
+  delays(writer: Writer, nowMs: number): boolean {
+    if (this.writes.debtMs > 0) return true;
+    for (const [first, askedMs] of this.turns) {
+      if (nowMs - askedMs <= 2 * HEADROOM_RETRY_MS) return first !== writer;
+      this.turns.delete(first);
+    }
+    return false;
   }
 }
 
@@ -121,8 +134,9 @@ export class FlowControl implements WriteFlow {
     return this.#allowances.size > 0;
   }
 
-  spend(voters: readonly NodeId[], bytes: number): void {
-    for (const allowance of this.#countedFor(voters)) {
+  spend(writer: Writer, bytes: number): void {
+    for (const allowance of this.#countedFor(writer)) {
+      allowance.turns.delete(writer);
       // New writes join the backlog, so it shrinks only if they are slower.
       const debtMs = allowance.writes.spend(allowance.backlog.debtMs > 0 ? 2 * bytes : bytes);
       if (debtMs > SHORT_DEBT_MS)
@@ -130,16 +144,26 @@ export class FlowControl implements WriteFlow {
     }
   }
 
-  fullness(voters: readonly NodeId[]): number {
-    const debtMs = this.#countedFor(voters).reduce((most, { writes }) => Math.max(most, writes.debtMs), 0);
-    return debtMs === 0 ? 0 : 1 + ((FULLNESS_MAX.limited - 1) * debtMs) / SHORT_DEBT_MS;
+  fullness(writer: Writer): number {
+    const delaying = this.#delaying(writer);
+    const debtMs = Math.max(...delaying.map(({ writes }) => writes.debtMs));
+    return delaying.length === 0 ? 0 : 1 + ((FULLNESS_MAX.limited - 1) * debtMs) / SHORT_DEBT_MS;
   }
 
-  isInDebt(voters: readonly NodeId[]): boolean {
-    return this.#countedFor(voters).some(({ writes, longPaidMs }) => writes.debtMs > 0 || longPaidMs > this.#nowMs());
+  isInDebt(writer: Writer): boolean {
+    const nowMs = this.#nowMs();
+    return this.#countedFor(writer).some((one) => one.delays(writer, nowMs) || one.longPaidMs > nowMs);
   }
 
-  #countedFor(voters: readonly NodeId[]): readonly Allowance[] {
+  queue(writer: Writer): void {
+    for (const { turns } of this.#delaying(writer)) turns.set(writer, this.#nowMs());
+  }
+
+  #delaying(writer: Writer): readonly Allowance[] {
+    return this.#countedFor(writer).filter((allowance) => allowance.delays(writer, this.#nowMs()));
+  }
+
+  #countedFor({ confState: { voters } }: Writer): readonly Allowance[] {
     const known = this.#counted.get(voters);
     if (known !== undefined) return known;
     const { node, messenger, isSick } = this.#host;

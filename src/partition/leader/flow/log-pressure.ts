@@ -4,12 +4,15 @@
  *
  * Hot path (bench: compat/bench, SET): `isBackedUp` is read once per write.
  */
-import type { LogIndex, NodeId } from '../../../base/ids.ts';
+import type { LogIndex } from '../../../base/ids.ts';
 import type { Clock } from '../../../base/platform.ts';
 import type { RaftCore } from '../../../raft/core.ts';
 import type { MemoryBudget } from '../../evaluate/cache/resident.ts';
 import { COMPACT_AGAIN_MS, FULLNESS_MAX, LOG_BYTES_MAX, UNAPPLIED_BYTES_MAX } from '../../limits.ts';
 import type { LogBudget } from './log-budget.ts';
+
+/** A leader's Raft core, which stands for its group. */
+export type Writer = Pick<RaftCore, 'confState'>;
 
 /** Slows writers down to what the voters can store (cluster/members/health/flow-control.ts). */
 export interface WriteFlow {
@@ -17,11 +20,13 @@ export interface WriteFlow {
   /** False while no node limits its rate. */
   readonly isLimited: boolean;
   /** A request has made changes of this size. */
-  spend(voters: readonly NodeId[], bytes: number): void;
+  spend(writer: Writer, bytes: number): void;
   /** For short writes. */
-  fullness(voters: readonly NodeId[]): number;
-  /** True until all writes are paid for, including long ones. */
-  isInDebt(voters: readonly NodeId[]): boolean;
+  fullness(writer: Writer): number;
+  /** True until all writes are paid for, including long ones, and it is this writer's turn. */
+  isInDebt(writer: Writer): boolean;
+  /** Called repeatedly while a write waits for that. */
+  queue(writer: Writer): void;
 }
 
 interface PressureSources {
@@ -61,7 +66,7 @@ export class LogPressure {
     return Math.max(
       this.#unappliedFullness(applier.pendingBytes - window.longBytes(applier.index, core.commitIndex)),
       this.#recentFullness(window.excessOfShortBytes),
-      flow?.fullness(core.confState.voters) ?? 0,
+      flow?.fullness(core) ?? 0,
     );
   }
 
@@ -80,7 +85,7 @@ export class LogPressure {
   /** Counts a request's changes. The leader's own do not count, because they would starve requests. */
   chargeWrite(bytes: number): void {
     const { flow, core } = this.#sources;
-    if (flow?.isLimited === true) flow.spend(core.confState.voters, bytes);
+    if (flow?.isLimited === true) flow.spend(core, bytes);
   }
 
   /**
@@ -88,9 +93,10 @@ export class LogPressure {
    * a store's rate, room will come by itself, so the deadlines of requests are suspended.
    */
   noteWaitForHeadroom(): void {
-    const { clock, window, noteProgress } = this.#sources;
+    const { clock, window, noteProgress, flow, core } = this.#sources;
     if (this.#isStoreBehind()) return;
     if (!this.#hasTooManyRecent()) {
+      flow?.queue(core);
       if (this.#isInDebt()) noteProgress();
       return;
     }
@@ -113,7 +119,7 @@ export class LogPressure {
 
   #isInDebt(): boolean {
     const { flow, core } = this.#sources;
-    return flow?.isLimited === true && flow.isInDebt(core.confState.voters);
+    return flow?.isLimited === true && flow.isInDebt(core);
   }
 
   #unappliedFullness(bytes: number): number {

@@ -4,8 +4,8 @@
  *
  * Writes may overfill the log a little, and shorter ones further. So a bulk load stops before the writes that are
  * shorter than its own. Renewals and releases of locks may go furthest. A write that has waited continues only when
- * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out. Only acquisitions of
- * locks continue as soon as a new one would pass.
+ * there is headroom for all kinds. Otherwise a flood of short writes would keep the longer ones out.
+ * Acquisitions of locks continue as soon as a new one would pass, but only once until there is such headroom.
  *
  * Long writes go on one at a time, and only while few of their bytes are uncommitted, so that short writes pass.
  *
@@ -109,9 +109,14 @@ export class WriteQueue implements JobHolder {
   }
 
   *#resumeAll(): Task {
+    let mayAcquire = true;
     while (this.#waiting.size > 0) {
       const fullness = this.#parts.answers.fullnessForShort;
-      if (fullness < FULLNESS_MAX.shortest) this.#resumeFirst(this.#acquiring);
+      mayAcquire ||= fullness < 1;
+      if (mayAcquire && fullness < FULLNESS_MAX.shortest && this.#acquiring.size > 0) {
+        mayAcquire = fullness < 1;
+        this.#resumeFirst(this.#acquiring);
+      }
       if (fullness < 1) this.#resumeFirst(this.#waiting);
       else this.#host.pressure.noteWaitForHeadroom();
       yield 'stalled';
