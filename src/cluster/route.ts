@@ -75,20 +75,21 @@ export class EntryJob extends Job {
     if (this.sendCount >= SENDS_MAX && !this.mayBlock) return Number.NEGATIVE_INFINITY;
     if (!this.mayBeLogged) return this.deadlineMs;
     const untilMs = this.deadlineMs - Math.max(0, this.timeoutMs - windowMs);
-    // The deadline of a blocking request includes its wait, which may have no end. Replicas keep replies for some
-    // seconds beyond the window, which is the time that it takes to notice a lost link.
+    // The deadline of a blocking request includes its wait, which may have no end. Replicas keep replies beyond the
+    // window, for as long as it takes to notice a lost link (node/replica-settings.ts).
     const heldSinceMs = this.heldSinceMs || Number.POSITIVE_INFINITY;
     return Math.min(untilMs, Math.min(heldSinceMs, this.#inDoubtSinceMs + SILENCE_MAX_MS) + windowMs);
   }
 
   /**
    * The attempt has ended without a reply. Its node was last heard from at `heardMs`. An earlier attempt stays in doubt
-   * unless that node has surely received this one: it would have closed the link by then if nothing had arrived.
+   * unless that node has surely received this one: it says so, or would have closed the link if nothing had arrived.
    */
   endAttempt(heardMs: number): void {
     this.isRetry = true;
     if (!this.mayBlock) return;
-    if (heardMs - this.repeatedMs > SILENCE_MAX_MS) this.#inDoubtSinceMs = heardMs;
+    if (this.wasBlocked || heardMs - this.repeatedMs > SILENCE_MAX_MS) this.#inDoubtSinceMs = heardMs;
+    this.wasBlocked = false;
     if (this.loggedMs === null) return;
     // This node has served it as the leader, and has shortened its deadline for the commit. It may have to wait again.
     this.#inDoubtSinceMs = this.loggedMs;

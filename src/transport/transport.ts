@@ -398,7 +398,9 @@ export class Transport {
     link.lastSentMs = now;
     const events: ChannelEvents = {
       heard: () => {
-        if (link.channel === channel) link.lastHeardMs = this.#options.platform.clock.monotonicMs();
+        const nowMs = this.#options.platform.clock.monotonicMs();
+        // After a long pause of this process, the data may be as old as the pause. The link stays silent, and is closed.
+        if (link.channel === channel && nowMs - link.lastHeardMs <= SILENCE_MAX_MS) link.lastHeardMs = nowMs;
       },
       message: (kind, payload, isOwned) => {
         if (link.channel !== channel) return;

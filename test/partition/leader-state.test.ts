@@ -267,6 +267,13 @@ describe('leader state', () => {
   });
 
   describe('waiting', () => {
+    it('notes when it logs the reply of a blocking command, because a repetition depends on its age', async () => {
+      const leader = await TestLeader.create();
+      await leader.ask('RPUSH', 'list', 'element');
+      leader.nowMs += 7;
+      assert.equal(leader.submit('pop', ['BLPOP', 'list', '0']).loggedMs, leader.nowMs);
+    });
+
     it('serves those who wait first come first served', async () => {
       const leader = await TestLeader.create();
       leader.submit('holder', HOLD);

@@ -202,6 +202,16 @@ describe('transport', () => {
     assert.ok(a.transport.isUp(2) && b.transport.isUp(1));
   });
 
+  it('does not take data that has waited through a long pause for a sign of life', async () => {
+    const [world, a, b] = await pair();
+    b.send(1, 'old');
+    b.transport.flush();
+    const monotonicMs = world.time.monotonicMs.bind(world.time);
+    world.time.monotonicMs = () => monotonicMs() + 2 * SILENCE_MAX_MS;
+    await world.time.until(() => a.events.includes('2: old'));
+    assert.ok(a.transport.silenceMs(2) > SILENCE_MAX_MS);
+  });
+
   it('keeps a link on which one message takes longer than any silence @slow', async () => {
     const [world, a, b] = await pair(new World(512));
     const long = 'x'.repeat(512 * SILENCE_MAX_MS * 2);

@@ -1,5 +1,6 @@
 /** The options of a replica that follow from the settings of its node. */
 import type { ReplicaOptions } from '../../partition/replica/replica-host.ts';
+import { SILENCE_MAX_MS } from '../../transport/limits.ts';
 import type { ClusterNodeOptions } from './node-options.ts';
 import { electionTicksOf } from './raft-ticks.ts';
 
@@ -7,8 +8,8 @@ import { electionTicksOf } from './raft-ticks.ts';
  * Length of a lease as a fraction of the shortest election timeout, in thousandths; the rest allows for clock drift.
  */
 const LEASE_PER_MILLE = 900;
-/** Answers to requests are kept longer than the retry window by this time, in ms. */
-const REQUEST_WINDOW_SLACK_MS = 5_000;
+/** Answers to requests are kept longer than the retry window by this time, in which a lost link is noticed, in ms. */
+const REQUEST_WINDOW_SLACK_MS = SILENCE_MAX_MS + 1_000;
 
 export function replicaSettings(
   options: ClusterNodeOptions,

@@ -220,7 +220,7 @@ export class Forwarder implements JobOwner {
   }
 
   retry(job: Job): void {
-    if (job instanceof RemoteJob) this.#answer(job, NOTHING, { index: 0, outcome: 'repeat' });
+    if (job instanceof RemoteJob) this.#answer(job, NOTHING, { index: Number(job.wasBlocked), outcome: 'repeat' });
   }
 
   #answer(

@@ -10,7 +10,7 @@
  *     calls: u32 number, each: u8 database | u8 length, command name | u32 number of arguments, each: u32 length, bytes
  *     watched keys (transactions only): u32 number, each: u8 database | u64 version | u32 length, key
  *   answer:  u64 counter | u8 outcome (0 = reply, 1 = repeat at the next leader, 2 = its pipeline is stopped) |
- *            u32 group | u64 term | u64 log index | encoded reply to the end
+ *            u32 group | u64 term | u64 log index (with outcome 1: 1 if it waited for a key) | encoded reply to the end
  *
  * Little-endian. Hot path for commands that enter through a node that does not lead (bench: compat/bench, SET through a
  * follower): arguments are copied once on each side.

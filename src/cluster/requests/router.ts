@@ -180,7 +180,9 @@ export class Router implements JobOwner {
     for (const job of route.inflight.values()) {
       if (!isAffected(job) || !route.inflight.delete(job.counter)) continue;
       job.endAttempt(nowMs - this.#host.silenceMs(job.sentTo));
-      this.#hold(job, nowMs);
+      job.heldSinceMs = nowMs;
+      route.held.push(job);
+      this.#wakeAt(nowMs + HELD_AGAIN_MS);
     }
   }
 
@@ -220,9 +222,9 @@ export class Router implements JobOwner {
   }
 
   /** A replica has returned the job. A next leader may be known already, and would not be announced again. */
-  #holdAgain(job: EntryJob): void {
+  #holdAgain(job: EntryJob, silenceMs = 0): void {
     const nowMs = this.#host.clock.monotonicMs();
-    job.endAttempt(nowMs);
+    job.endAttempt(nowMs - silenceMs);
     this.#hold(job, nowMs);
     const { route } = job;
     if (route.isDrainDue) return;
@@ -289,7 +291,8 @@ export class Router implements JobOwner {
       return;
     }
     if (route.term === answer.term) route.leader = 0;
-    this.#holdAgain(job);
+    job.wasBlocked = answer.index !== 0;
+    this.#holdAgain(job, this.#host.silenceMs(from));
   }
 
   /** A node leads a group and serves. */

@@ -91,6 +91,8 @@ export class Job implements RequestId {
   appliedAt: LogIndex = 0;
   /** Monotonic ms at which the reply went into the log, if the command may wait for a key. */
   loggedMs: number | null = null;
+  /** True if it waited for a key when its leader gave it back. */
+  wasBlocked = false;
   /** Evaluations that ended in waiting for a key. */
   waits = 0;
   /** Data that those evaluations have left for the next one: see View. */

@@ -345,7 +345,10 @@ export class LeaderState implements EvaluationContext {
     this.#evaluator.open?.steps.return(null);
     if (this.#eviction !== null) this.host.dataLimit?.leave(this.#eviction);
     const jobs = [...this.answers.clear(), ...this.waitTable.clear()];
-    for (const job of jobs) job.enter('outside');
+    for (const job of jobs) {
+      job.wasBlocked = job.state === 'blocked';
+      job.enter('outside');
+    }
     this.#scheduler.clear();
     this.#results.clear();
     this.scans.clear();
