@@ -5,14 +5,18 @@
  * may have forgotten a decision that the surviving replica of a participant never got. Or a participant may have
  * applied a commit that the surviving replica of the anchor lacks. The log still shows both.
  */
+import { mustExist } from '../base/assert.ts';
 import type { GroupId, Timestamp } from '../base/ids.ts';
+import { latin1Of } from '../base/latin1.ts';
 import { decode } from '../base/schema.ts';
 import type { DecodedEntry } from '../partition/records/entry-format.ts';
 import { isPartitionLock } from '../partition/records/key-locks.ts';
+import { pageIn, pageKeysIn } from '../partition/records/subrecords.ts';
 import { DECISION, type Intent, INTENT } from '../partition/records/transaction-messages.ts';
 import { decodeRecordKey, isKeyRecord, namespaceOfRecord } from '../storage/data/keys.ts';
 import { openRecord } from '../storage/data/records.ts';
-import { decodeKeyRecord } from '../values/codec.ts';
+import { assembleValue, type DecodedKey, decodeKeyRecord } from '../values/codec.ts';
+import { isStringValue, toBytes } from '../values/string.ts';
 import { NAMESPACE_COUNT, TRANSACTION_NAMESPACE } from '../values/value.ts';
 
 /** Keys that are kept of each transaction, so that an operator can recognise it. */
@@ -45,10 +49,10 @@ export class LoggedOutcomes {
         if (kind === 'p') this.#resolved(name, { entry, timestamp, keysAt });
         continue;
       }
-      // A long intent is stored in pages. Its transaction is then known only from the anchor.
-      const { value } = decodeKeyRecord(openRecord(key, sealed).payload);
-      if (typeof value !== 'string') continue;
-      const bytes = Buffer.from(value, 'latin1');
+      const decoded = decodeKeyRecord(openRecord(key, sealed).payload);
+      const value = decoded.value ?? assembleValue(decoded, pagesIn(entry, key, decoded));
+      if (!isStringValue(value)) continue;
+      const bytes = toBytes(value);
       if (kind === 'p') this.#prepared.set(name, decode(INTENT, bytes));
       else {
         const { timestamp: at, participants } = decode(DECISION, bytes);
@@ -83,6 +87,14 @@ export class LoggedOutcomes {
     const groups = [this.#group, intent.anchor];
     this.commits.set(name, { timestamp: at ?? timestamp, groups, keys: keys.slice(0, KEYS_SHOWN) });
   }
+}
+
+/** The pages of a long value, which the same entry has written. */
+function pagesIn({ records }: DecodedEntry, recordKey: Uint8Array, decoded: DecodedKey): readonly Uint8Array[] {
+  const written = new Map(records.flatMap(({ key, sealed }) => (sealed === null ? [] : [[latin1Of(key), sealed]])));
+  return pageKeysIn(recordKey, decoded, decoded.firstPage, decoded.pageCount).map((key) =>
+    pageIn(openRecord(key, mustExist(written.get(latin1Of(key)), 'a record comes with its pages')).payload, decoded),
+  );
 }
 
 function changedKeys({ records }: DecodedEntry): Map<Timestamp, string[]> {

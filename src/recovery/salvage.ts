@@ -122,10 +122,10 @@ async function copyRanges({ members, ranges, unusable }: Found, options: Salvage
   }
   const settlement = settle(participants, members);
   const newest = Math.max(...ranges.map(({ replica }) => replica?.state.lastTimestamp ?? 0));
-  const tokens = {
-    durable: durableTokenFloor(clock.wallMs(), newest),
-    ephemeral: ephemeralTokenFloor(readSharedText(metadata.replica, generationSpecs, timers).text),
-  };
+  const durable = durableTokenFloor(clock.wallMs(), newest);
+  const generation = readSharedText(metadata.replica, generationSpecs, timers).text;
+  // Without the metadata, nothing shows how far an earlier recovery or restore has raised the ephemeral tokens.
+  const tokens = { durable, ephemeral: metadata.replica === null ? durable : ephemeralTokenFloor(generation) };
 
   const damaged: Report['damaged'] = new Listing();
   async function* stored(): Entries {

@@ -1,7 +1,8 @@
 /**
  * Settles the transactions that are prepared in the chosen replicas. All participants of a transaction get the same
  * outcome: it commits if any chosen replica shows a commit, and is rolled back otherwise. The anchor makes its own
- * changes in the entry with its decision, so without a decision they are absent, too.
+ * changes in the entry with its decision, so they are absent too, unless it has forgotten the decision and its log
+ * no longer shows it.
  *
  * A committed transaction cannot be completed if a replica ends before that participant was prepared. Such a
  * transaction is reported. Undoing the other participants would lose acknowledged writes, and all later ones that

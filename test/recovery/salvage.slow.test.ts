@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { slotOfKey } from '../../src/base/slots.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { BUILD_5 } from '../doubles/builds.ts';
+import { Replay } from '../../src/recovery/replay.ts';
+import { method } from '../simulation/planted/patch.ts';
 import { A, B, contentOf, Disaster, fill } from './disaster.ts';
 
 const statesOf = (report) => report.ranges.map(({ firstSlot, lastSlot, state }) => `${firstSlot}-${lastSlot} ${state}`);
@@ -86,6 +88,24 @@ describe('a recovery', () => {
     await assert.rejects(old.recover(['n3'], { oldPartitions: 2 }), /do not fit a cluster of 2 partitions/);
     const { report } = await old.recover(['n1'], { oldPartitions: 3 });
     assert.deepEqual(statesOf(report), ['0-5460 complete', '5461-16383 missing']);
+  });
+
+  it('raises ephemeral tokens as far as durable ones if the metadata is lost', async () => {
+    const old = await Disaster.start();
+    await old.pass(100);
+    const undo = method(
+      Replay.prototype,
+      'run',
+      (run) =>
+        function (logs) {
+          return run.call(this, new Map([...logs].filter(([group]) => group !== 0)));
+        },
+    );
+    const { report, call } = await old.recover(['n3']).finally(undo);
+    assert.equal(report.metadata.state, 'missing');
+    assert.ok(
+      (await call('KAHUNA.LOCK', 'ACQUIRE', 'lock', 'ann', 'PX', 60_000, 'EPHEMERAL')) >= report.tokens.durable,
+    );
   });
 
   it('grants no token and no sequence value that the lost nodes have given out', async () => {

@@ -92,6 +92,18 @@ describe('a recovery with prepared transactions', () => {
     assert.deepEqual([...seen], expected);
   });
 
+  for (const length of [40_000, 400_000]) {
+    it(`reports a transaction of which only a participant's ${length} bytes have survived`, async () => {
+      const old = await Disaster.start();
+      old.scene.cluster.network.cut('n1', 'n3');
+      await old.call('MSET', `${A}key`, 'a'.repeat(length), `${B}key`, 'b'.repeat(length));
+      await old.pass(200);
+      const { report, call } = await old.recover(['n3'], { skipsFloors: true });
+      assert.deepEqual(await pairOf(call), [null, 'b'.repeat(length)]);
+      assert.equal(report.transactions.partial.count, 1);
+    });
+  }
+
   it('completes or reports transactions that share a commit and have revisions of their own', async () => {
     let committedCount = 0;
     for (const leader of ['n1', 'n2']) {
