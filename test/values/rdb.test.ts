@@ -111,6 +111,16 @@ describe('a dump', () => {
     for (const sum of [whole, inParts]) assert.equal(Buffer.from(sum.digest()).readBigUInt64LE(), 0xe9c6d914c4b8d9can);
   });
 
+  it('reads both forms of the length behind an entry of 16,383 bytes', () => {
+    const texts = ['x'.repeat(16_378), 'next'];
+    const older = Buffer.from(packed(texts));
+    const at = 6 + 16_383;
+    assert.equal(older.toString('hex', at, at + 3), '00ffff');
+    const newer = Buffer.concat([older.subarray(0, at), Buffer.from('7fff', 'hex'), older.subarray(at + 3)]);
+    newer.writeUInt32LE(newer.length);
+    for (const bytes of [older, newer]) assert.deepEqual([...readListpack(bytes)], texts);
+  });
+
   it('holds the texts that were written, as texts, in a listpack or in an intset', async () => {
     await fc.assert(
       fc.property(fc.array(text, { minLength: 1 }), (texts) => {

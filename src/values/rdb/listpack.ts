@@ -19,6 +19,14 @@ const COUNT_MAX = 0xffff;
 const LONG_TEXT = 0xf0;
 const INTEGER_SIZES: Readonly<Record<number, number>> = { 0xf1: 2, 0xf2: 3, 0xf3: 4, 0xf4: 8 };
 
+/** After an entry of these lengths, newer versions of Redis and Valkey omit the leading zero of the length. */
+const DISPUTED_LENGTHS = [0x3fff, 0x1f_ffff, 0xfff_ffff];
+
+/** False if the versions of Redis disagree on the entry for this text. */
+export function isPortable(text: string): boolean {
+  return !DISPUTED_LENGTHS.includes(5 + text.length);
+}
+
 export function* readListpack(bytes: Uint8Array): Generator<string, void, undefined> {
   const cursor = new CompactReader(bytes);
   if (cursor.u32() !== bytes.length) throw malformed('a listpack has another length than it says');
@@ -28,7 +36,7 @@ export function* readListpack(bytes: Uint8Array): Generator<string, void, undefi
     const start = cursor.at;
     const text = readEntry(cursor);
     const length = cursor.at - start;
-    const size = sizeBehind(length);
+    const size = sizeBehind(length) - Number(DISPUTED_LENGTHS.includes(length) && bytes[cursor.at] !== 0);
     for (let i = size - 1; i >= 0; i--) {
       if (cursor.u8() !== lengthByte(length, size, i)) throw malformed('lengths in a listpack contradict');
     }
