@@ -9,7 +9,7 @@ import { messageOf } from '../base/errors.ts';
 import { atOnce } from '../base/in-steps.ts';
 import { FOOTER_BYTES, OPCODES, VERSION, VERSION_MAX, VERSION_OF_FIELD_TTL } from '../values/rdb/format.ts';
 import { versionOf } from '../values/rdb/reader.ts';
-import { hasExpiringFields, inFormsOf7_0, VERSION_7_0 } from '../values/rdb/rewrite.ts';
+import { hasExpiringFields, inFormsOf7_0, VERSION_7_0, withFieldExpiries } from '../values/rdb/rewrite.ts';
 import { DumpWriter } from '../values/rdb/writer.ts';
 import { type Connection, sumOf } from './connection.ts';
 import type { ImportJob } from './loader.ts';
@@ -100,7 +100,7 @@ async function writePointInTime(
       await check();
       if ((await renew()) !== '1') throw new Error('The hold of this export has expired or was released');
     };
-    const { timestamp, sizes } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal, verify);
+    const { timestamp, sizes, lagMs } = await retryOn(kahuna, () => choosePointInTime(kahuna), signal, verify);
     const libraries = await retryOn(kahuna, () => kahuna.call<Buffer>('FUNCTION', 'DUMP'), signal, verify);
     await write([Buffer.from(`REDIS${String(version).padStart(4, '0')}`), libraries.subarray(0, -FOOTER_BYTES)]);
     const enter = async (database: number): Promise<void> => {
@@ -119,7 +119,7 @@ async function writePointInTime(
         while (page.length > 0) {
           signal.throwIfAborted();
           const keys = page.splice(0, KEYS_PER_BATCH);
-          const records = await read(() => recordsOf(kahuna, keys, version));
+          const records = await read(() => recordsOf(kahuna, keys, version, lagMs));
           await write([...heading.splice(0), ...records.flat()]);
           count += records.length;
         }
@@ -139,7 +139,12 @@ async function writePointInTime(
 }
 
 /** The pieces of each key's record. */
-async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: number): Promise<Uint8Array[][]> {
+async function recordsOf(
+  kahuna: Connection,
+  keys: readonly Buffer[],
+  version: number,
+  lagMs: number,
+): Promise<Uint8Array[][]> {
   const [dumps, times] = await Promise.all([
     kahuna.pipeline<Buffer | null>(keys.map((key) => ['DUMP', key])),
     kahuna.pipeline<string>(keys.map((key) => ['PEXPIRETIME', key])),
@@ -154,9 +159,10 @@ async function recordsOf(kahuna: Connection, keys: readonly Buffer[], version: n
     if (versionOf(found) > Math.max(version, VERSION_OF_FIELD_TTL)) {
       throw new Error(`The stream "${printable(key)}" has the state of IDMP or XNACK, which needs --redis 8.8`);
     }
-    const dump = version === VERSION_7_0 ? inFormsOf7_0(found) : found;
+    const shifted = lagMs !== 0 && hasExpiringFields(found) ? withFieldExpiries(found, (ms) => ms + lagMs) : found;
+    const dump = version === VERSION_7_0 ? inFormsOf7_0(shifted) : shifted;
     const atMs = Number(times[at]);
-    const expiry = atMs < 0 ? [] : [encoded(OPCODES.expiryMs, (writer) => writer.time(atMs))];
+    const expiry = atMs < 0 ? [] : [encoded(OPCODES.expiryMs, (writer) => writer.time(atMs + lagMs))];
     return [[...expiry, encoded(dump[0] ?? 0, (writer) => writer.blob(key)), dump.subarray(1, -FOOTER_BYTES)]];
   });
 }

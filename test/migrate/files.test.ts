@@ -337,6 +337,31 @@ describe('importing and exporting files @slow', () => {
     assertFuture(await client.pexpiretime('late'));
   });
 
+  it('exports the times of the wall clock, although those of the partitions are an hour behind', async () => {
+    const path = join(folder, 'lagging.rdb');
+    await client.set('key', 1, 'PXAT', FUTURE - 3_600_000);
+    await client.call('HSETEX', 'hash', 'PXAT', FUTURE - 3_600_000, 'FIELDS', 1, 'field', 1);
+    const { call } = Connection.prototype;
+    const later = mock.method(Connection.prototype, 'call', async function (...words) {
+      const reply = await call.apply(this, words);
+      return words[0] === 'TIME' ? [Number(reply[0]) + 3_600, reply[1]] : reply;
+    });
+    await tool('export', path, '--redis', '7.4').finally(() => later.mock.restore());
+    await client.flushall();
+    await tool('import', path);
+    assertFuture(await client.pexpiretime('key'));
+    assertFuture(await client.call('HPEXPIRETIME', 'hash', 'FIELDS', 1, 'field'));
+  });
+
+  it('dumps a list element outside a listpack if the versions of Redis disagree on its entry', async () => {
+    const elements = ['first', 'x'.repeat(16_378), 'last'];
+    await client.rpush('list', ...elements);
+    const dump = await client.dumpBuffer('list');
+    assert.equal(dump.includes(Buffer.from('7800ffff', 'hex')), false);
+    await client.restore('copy', 0, dump);
+    assert.deepEqual(await client.lrange('copy', 0, -1), elements);
+  });
+
   it('exports one point in time, whatever is written meanwhile, and releases its hold', async () => {
     const path = join(folder, 'moment.rdb');
     const members = Array.from({ length: 1000 }, (_, i) => `m${i}`);
