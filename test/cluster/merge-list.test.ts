@@ -15,7 +15,7 @@ async function askedToMerge(list: MemberList, pair: readonly [number, number]): 
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     topology,
     members: { change: async (next: (present: MemberList) => MemberList) => topology.adopt(next(topology.list)) },
-    areAllUp: () => true,
+    isUp: () => true,
     factsOf: async () => ({ nowMs: 0, databases: '' }),
   };
   await requestMerge(host, pair);

@@ -66,7 +66,7 @@ export function withSplit(list: MemberList): MemberList {
   if (splitting === undefined) return list;
   const held = mustExist(list.replicas[splitting.from - 1], 'a partition has replicas');
   const ledBy = (id: NodeId): number => list.replicas.filter(([first]) => first === id).length;
-  const leader = held.toSorted((a, b) => ledBy(a) - ledBy(b))[0];
+  const [leader] = list.pinned?.includes(splitting.from) === true ? held : held.toSorted((a, b) => ledBy(a) - ledBy(b));
   const replicas = [...held].sort((a, b) => Number(b === leader) - Number(a === leader));
   const inherited = <T>(byPartition: Readonly<Record<GroupId, T>> = {}): Readonly<Record<GroupId, T>> => {
     const value = byPartition[splitting.from];

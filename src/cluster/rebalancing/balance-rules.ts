@@ -89,7 +89,8 @@ export function nextRepair(situation: Situation): BalanceStep | null {
 export function nextImprovement(situation: Situation): BalanceStep | null {
   return (
     spreadZones(situation) ??
-    splitOne(situation) ??
+    nextSplitBySize(situation) ??
+    splitByLoad(situation) ??
     mergeTwo(situation) ??
     spreadData(situation) ??
     spreadLeaders(situation)
@@ -144,19 +145,29 @@ function spreadZones(situation: Situation, partitions = movable(situation)): Bal
   return null;
 }
 
-function splitOne(situation: Situation): BalanceStep | null {
-  const { list, loads, isUp, isLongBusy } = situation;
-  const { length: count } = partitionsOf(list);
-  if (count >= PARTITIONS_MAX) return null;
-  const maySpread = count < activeNodes(list).length * BUSY_PARTITIONS_PER_NODE;
-  const largestFirst = [...loads].sort(([, a], [, b]) => b.bytes - a.bytes);
-  for (const [partition, { bytes, requestsPerSecond, sizeSlot, requestSlot }] of largestFirst) {
-    if (!areHoldersUp(list, [partition], isUp)) continue;
-    if (sizeSlot !== 0)
-      return { kind: 'split', partition, at: sizeSlot, reason: `${megabytes(bytes)} are more than split-size` };
-    // A split by load is of use only if a half may move afterwards.
+/** The partitions that can be split now, the largest first. */
+function splittable({ list, loads, isUp }: Situation): readonly (readonly [GroupId, Load])[] {
+  if (partitionsOf(list).length >= PARTITIONS_MAX || list.splitting !== undefined || list.merging !== undefined)
+    return [];
+  return [...loads]
+    .filter(([partition]) => !isMoving(list, partition) && areHoldersUp(list, [partition], isUp))
+    .sort(([, a], [, b]) => b.bytes - a.bytes);
+}
+
+/** It does not wait for other partitions or nodes, because the partition keeps growing. */
+export function nextSplitBySize(situation: Situation): BalanceStep | null {
+  const [partition, load] = splittable(situation).find(([, { sizeSlot }]) => sizeSlot !== 0) ?? [];
+  if (partition === undefined || load === undefined) return null;
+  return { kind: 'split', partition, at: load.sizeSlot, reason: `${megabytes(load.bytes)} are more than split-size` };
+}
+
+function splitByLoad(situation: Situation): BalanceStep | null {
+  const { list, isLongBusy } = situation;
+  if (partitionsOf(list).length >= activeNodes(list).length * BUSY_PARTITIONS_PER_NODE) return null;
+  for (const [partition, { requestsPerSecond, requestSlot }] of splittable(situation)) {
+    // It is of use only if a half may move afterwards.
     if (list.pinned?.includes(partition) === true) continue;
-    if (requestSlot !== 0 && maySpread && isLongBusy(partition) && mayShed(situation, partition)) {
+    if (requestSlot !== 0 && isLongBusy(partition) && mayShed(situation, partition)) {
       const reason = `${requestsPerSecond} requests a second are more than split-load`;
       return { kind: 'split', partition, at: requestSlot, reason };
     }

@@ -16,6 +16,7 @@ import {
   type BalanceStep,
   nextImprovement,
   nextRepair,
+  nextSplitBySize,
   type Situation,
   withSpreadZones,
   withStep,
@@ -124,7 +125,7 @@ export class Balancer {
     if (leaderOf(METADATA_GROUP) !== topology.self.id || this.#stopped() !== null) return;
     const repairs = this.#steps(nextRepair, STEPS_MAX);
     if (repairs.length > 0) await this.#take(repairs);
-    else if (this.#waiting() === null) await this.#take(this.#steps(nextImprovement, 1));
+    else await this.#take(this.#steps(this.#waiting() === null ? nextImprovement : nextSplitBySize, 1));
   }
 
   async #take(steps: readonly BalanceStep[]): Promise<void> {
@@ -194,7 +195,7 @@ export class Balancer {
     return settings.values['balance-interval'] === 0 ? 'off: balance-interval is 0' : null;
   }
 
-  /** Why only repairs are made now; null if other steps are, too. */
+  /** Why only repairs and splits by size are made now; null if other steps are, too. */
   #waiting(): string | null {
     const { topology, isUp, loads, leaderOf } = this.#host;
     const { list } = topology;
