@@ -269,6 +269,47 @@ describe('the topology of a cluster', () => {
     assert.ok(world.failures.splice(0).every((line) => line.startsWith('n3 ended: removed')));
   });
 
+  it('REPLACE ends a founder that starts empty under its old id', async () => {
+    await begin(3);
+    await stop('n3');
+    await must('REPLACE n3');
+    world.wipe('n3');
+    await world.start('n3');
+    await assert.rejects(world.time.pass(5_000), { reason: 'removed', message: /without initial-cluster/ });
+    world.failures.length = 0;
+  });
+
+  it('REMOVE keeps the users and settings of a node current until it has left', async () => {
+    await begin(4, { partitions: 1, 'snapshot-rate': 10 });
+    await client.call('ACL', 'SETUSER', 'ann', 'on', '>secret');
+    await must('REMOVE n3');
+    await world.time.until(() => !first().engine.replicas.get(0).core.confState.voters.includes(3));
+    await client.call('ACL', 'DELUSER', 'ann');
+    await client.call('CONFIG', 'SET', 'split-size', '1234567');
+    const leaving = await world.client('n3');
+    assert.match((await leaving.call('AUTH', 'ann', 'secret')).text, /^WRONGPASS/);
+    assert.match(JSON.stringify(await leaving.call('CONFIG', 'GET', 'split-size')), /1234567/);
+  });
+
+  it('TRANSFER in quick succession keeps blocked clients waiting', async () => {
+    await begin(3, { partitions: 1 });
+    const waiter = await world.client('n1');
+    waiter.send('BLPOP', 'list', '0');
+    for (let i = 1; i <= 9; i++) {
+      await world.time.pass(2_500);
+      await must(`TRANSFER 1 n${1 + (i % 3)}`);
+    }
+    await client.call('RPUSH', 'list', 'element');
+    await world.time.until(() => waiter.replies.length > 0);
+    assert.deepEqual(waiter.replies, [['list', 'element']]);
+  });
+
+  it('DRAIN moves no replica to a node that is down', async () => {
+    await begin(4, { partitions: 1 });
+    await stop('n4');
+    assert.equal(await ask('DRAIN n3'), 'TRYAGAIN partition 1 would move to n4, which is not connected');
+  });
+
   it('REPLACE does not shut out the only node that has the data of a moving partition', async () => {
     await begin(3, { partitions: 2, 'replication-factor': 1, 'snapshot-rate': 10 });
     await must('MOVE 2 FROM n2 TO n3');
@@ -418,6 +459,13 @@ describe('the topology of a cluster', () => {
       await restsAt('n1', 'n1');
       await world.time.pass(5_000);
       assert.equal(stepCount(), 1);
+    });
+
+    it('splits a large partition while a node without replicas is away', async () => {
+      await begin(4, { ...BALANCED, partitions: 1, 'split-size': 150_000, 'repair-after': 0 });
+      await stop('n4');
+      for (const key of ['a', 'b']) await client.call('SET', key, 'x'.repeat(200_000));
+      await restsAt('n1 n2 n3', 'n1 n2 n3');
     });
 
     it('splits a busy partition, but not for one hot key', async () => {

@@ -35,6 +35,9 @@ export const UNFINISHED_RESTORE =
 /** The same during a recovery (recovery/recover.ts). On disk. */
 export const UNFINISHED_RECOVERY =
   'A recovery into this directory has not finished. Empty the directory, and recover again.\n';
+const NOT_JOINED =
+  'this node is to be replaced, but has started as its predecessor; start it with an empty directory, with join and ' +
+  'without initial-cluster, or cancel the replacement with KAHUNA.CLUSTER ACTIVATE';
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 5_000;
 
@@ -48,6 +51,8 @@ export interface MembersHost {
   readonly process: ProcessControl;
   readonly log: Logger;
   readonly dataDirectory: string;
+  /** True from a start with an empty directory until the metadata is restored. */
+  readonly hasLostData: () => boolean;
   /** The topology is about to change; these partitions give up keys. */
   readonly changing: (repartitioned: readonly GroupId[]) => void;
   /** It has changed. */
@@ -91,7 +96,9 @@ export class Members {
     // After a start, the metadata here may be older than the file.
     if (text.revision < (topology.list.epoch ?? 0)) return;
     const list = { ...decodeMembers(text.text), epoch: text.revision };
-    if (!list.nodes.some(({ id }) => id === topology.self.id)) this.removed();
+    const self = list.nodes.find(({ id }) => id === topology.self.id) ?? this.removed();
+    // The successor needs an id of its own, or the old machine could return and vote under the same one.
+    if (self.state === 'replacing' && this.#host.hasLostData()) this.#host.process.fatal('removed', NOT_JOINED);
     this.#host.version.follow(list);
     log.info('the members of the cluster', { epoch: text.revision, members: list.nodes.map(({ name }) => name) });
     const repartitioned = repartitionedBetween(topology.list, list);

@@ -7,6 +7,7 @@ import { RecordReader } from '../../partition/records/record-reader.ts';
 import type { StorageClass } from '../../partition/replica/storage-class.ts';
 import type { Reply } from '../../resp/reply.ts';
 import { METADATA_SLOT } from '../../storage/data/keys.ts';
+import { SingleBackgroundTask } from '../single-background-task.ts';
 import { WriteMark } from '../work.ts';
 import { ReplicatedFunctions } from './function-catalog.ts';
 import { type MetadataGroup, ReplicatedScripts } from './script-catalog.ts';
@@ -45,6 +46,7 @@ export class ClusterMetadata {
   readonly #texts: readonly SharedText[];
   /** The texts whose owners decide when to ask for them. */
   readonly #textsOnDemand: readonly SharedText[];
+  readonly #polling = new SingleBackgroundTask();
   readonly #appliedBarrier: ClusterMetadataHost['appliedBarrier'];
 
   constructor({ platform, durable: { data, replicas }, calls, appliedBarrier }: ClusterMetadataHost) {
@@ -88,6 +90,13 @@ export class ClusterMetadata {
     for (const text of this.#texts) text.applied();
     for (const text of this.#textsOnDemand) text.applied();
     this.#appliedBarrier.applied();
+  }
+
+  /** For a node that no longer gets the metadata log, but still serves clients. */
+  poll(): void {
+    this.#polling.run(async () => {
+      for (const text of [...this.#texts, this.settings]) await text.refresh();
+    });
   }
 
   /**

@@ -3,7 +3,7 @@
  * each thing that it needs of a later one. Components learn of a new or lost link in the order of their creation.
  */
 import { Alarm } from '../../base/time/alarm.ts';
-import type { GroupId } from '../../base/ids.ts';
+import { type GroupId, METADATA_GROUP } from '../../base/ids.ts';
 import { RedlockDetector } from '../../partition/leader/locks/redlock-detector.ts';
 import { EphemeralClass, type EphemeralHost } from '../ephemeral/ephemeral-class.ts';
 import { Holds } from '../holds.ts';
@@ -54,6 +54,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     beforeTick: () => {
       tickStatus(status, engine, topology.self.id);
       replication.quiescer.tick();
+      if (topology.self.state === 'leaving') metadata.poll();
     },
     askLeaders: () => routing.calls.highestTimestamp(),
     changeMembers: (next) => members.change(next),
@@ -100,6 +101,7 @@ export function createNodeComponents(options: ClusterNodeOptions, runDue: () => 
     process: platform.process,
     log,
     dataDirectory,
+    hasLostData: () => engine.replicas.get(METADATA_GROUP)?.core.isAmnesiac === true,
     stored: () => replicas.listChanged(),
     changing: (repartitioned) => changes.subscriptions.partitionsRepartitioned(repartitioned),
     changed: (repartitioned) => listChanged(components, topology, repartitioned),

@@ -105,7 +105,7 @@ export class ReplicaLags {
     const before = this.#before.get(replica);
     const ofFollowers = [...this.#workOfFollowers(replica, before?.commitIndex ?? 0)];
     this.#before.set(replica, { commitIndex, ofFollowers });
-    // A former leader repeats its report once, because the next one needs a look of its own.
+    // A former leader repeats its report once, because the next leader needs a look of its own.
     yield* core.role === 'leader' ? ofFollowers : (before?.ofFollowers ?? []);
   }
 
