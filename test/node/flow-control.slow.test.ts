@@ -82,7 +82,8 @@ describe('flow control', () => {
     await scene.ask('KAHUNA.CLUSTER SPLIT 1');
     await scene.until('1: 0-8191', '2: 8192-16383');
     for (const partition of [1, 2]) await scene.ask(`KAHUNA.CLUSTER TRANSFER ${partition} n1`);
-    deviceOf('n3').writeRateMax = STORED;
+    const trickler = await scene.cluster.client('n1');
+    deviceOf('n3').writeRateMax = STORED / 4;
     for (const [flooded, other] of [
       [LEFT, RIGHT],
       [RIGHT, LEFT],
@@ -93,6 +94,7 @@ describe('flow control', () => {
         scene.client.send('SET', other, 'x'.repeat(length));
         // Reads make the flooded partition look for tokens more often than the other one.
         await load(1_000, () => {
+          trickler.send('INCR', `${other}n`);
           for (let ms = 0; ms < STEP_MS; ms++)
             scene.cluster.time.after(ms, () => scene.replicaAt('n1', flooded === LEFT ? 1 : 2).wake());
         });

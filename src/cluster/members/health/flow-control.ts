@@ -11,7 +11,7 @@
  *
  * Invariants:
  * - No debt delays a renewal or a release. One long write delays short ones by at most SHORT_DEBT_MS.
- * - Groups that wait for one bucket take turns.
+ * - Groups that wait for one bucket take turns. A turn ends when the group has used up the tokens.
  * - Nodes that are sick or stalled are ignored, as long as the others are a majority.
  */
 import type { NodeId } from '../../../base/ids.ts';
@@ -55,23 +55,11 @@ class Allowance {
   readonly backlog: TokenBucket;
   /** Monotonic ms at which long writes may go on. */
   longPaidMs = 0;
-  /** The writers that wait, in the order of their turns, each with the monotonic ms at which it last asked. */
-  readonly turns = new Map<Writer, number>();
 
   constructor(clock: Clock, report: Report) {
     this.report = report;
     this.writes = new TokenBucket(clock, () => this.report.bytesPerSecond, SHORT_DEBT_MS);
     this.backlog = new TokenBucket(clock, () => this.report.bytesPerSecond);
-  }
-
-  /** True while there is a debt, or it is the turn of another writer that still asks. */
-  delays(writer: Writer, nowMs: number): boolean {
-    if (this.writes.debtMs > 0) return true;
-    for (const [first, askedMs] of this.turns) {
-      if (nowMs - askedMs <= 2 * HEADROOM_RETRY_MS) return first !== writer;
-      this.turns.delete(first);
-    }
-    return false;
   }
 }
 
@@ -82,6 +70,8 @@ export class FlowControl implements WriteFlow {
   readonly #allowances = new Map<NodeId, Allowance>();
   /** By a group's voters, the allowances that its writes use. They are cached until the next tick or report. */
   readonly #counted = new Map<readonly NodeId[], readonly Allowance[]>();
+  /** The writers that wait, in the order of their turns, each with the monotonic ms at which it last asked. */
+  readonly #turns = new Map<Writer, number>();
 
   constructor(host: FlowControlHost) {
     const { messenger, node } = host;
@@ -135,32 +125,42 @@ export class FlowControl implements WriteFlow {
   }
 
   spend(writer: Writer, bytes: number): void {
+    const hasTurn = this.#turns.has(writer) && !this.#isDelayed(writer);
     for (const allowance of this.#countedFor(writer)) {
-      allowance.turns.delete(writer);
       // New writes join the backlog, so it shrinks only if they are slower.
       const debtMs = allowance.writes.spend(allowance.backlog.debtMs > 0 ? 2 * bytes : bytes);
       if (debtMs > SHORT_DEBT_MS)
         allowance.longPaidMs = Math.max(allowance.longPaidMs, this.#nowMs() + Math.min(debtMs, LONG_DEBT_MS));
+      if (hasTurn && debtMs > 0) this.#turns.delete(writer);
     }
   }
 
   fullness(writer: Writer): number {
-    const delaying = this.#delaying(writer);
-    const debtMs = Math.max(...delaying.map(({ writes }) => writes.debtMs));
-    return delaying.length === 0 ? 0 : 1 + ((FULLNESS_MAX.limited - 1) * debtMs) / SHORT_DEBT_MS;
+    return this.#isDelayed(writer) ? 1 + ((FULLNESS_MAX.limited - 1) * this.#debtMs(writer)) / SHORT_DEBT_MS : 0;
   }
 
   isInDebt(writer: Writer): boolean {
-    const nowMs = this.#nowMs();
-    return this.#countedFor(writer).some((one) => one.delays(writer, nowMs) || one.longPaidMs > nowMs);
+    return this.#isDelayed(writer) || this.#countedFor(writer).some(({ longPaidMs }) => longPaidMs > this.#nowMs());
   }
 
   queue(writer: Writer): void {
-    for (const { turns } of this.#delaying(writer)) turns.set(writer, this.#nowMs());
+    if (this.#isDelayed(writer)) this.#turns.set(writer, this.#nowMs());
   }
 
-  #delaying(writer: Writer): readonly Allowance[] {
-    return this.#countedFor(writer).filter((allowance) => allowance.delays(writer, this.#nowMs()));
+  /** True while there is a debt, or an earlier writer that still asks could use one of the same buckets. */
+  #isDelayed(writer: Writer): boolean {
+    if (this.#debtMs(writer) > 0) return true;
+    const isShared = (allowance: Allowance): boolean => this.#countedFor(writer).includes(allowance);
+    for (const [earlier, askedMs] of this.#turns) {
+      if (this.#nowMs() - askedMs > 2 * HEADROOM_RETRY_MS) this.#turns.delete(earlier);
+      else if (earlier === writer) return false;
+      else if (this.#countedFor(earlier).some(isShared) && this.#debtMs(earlier) === 0) return true;
+    }
+    return false;
+  }
+
+  #debtMs(writer: Writer): number {
+    return this.#countedFor(writer).reduce((most, { writes }) => Math.max(most, writes.debtMs), 0);
   }
 
   #countedFor({ confState: { voters } }: Writer): readonly Allowance[] {
