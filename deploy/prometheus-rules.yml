@@ -90,7 +90,7 @@ groups:
           severity: warning
         annotations:
           summary: "Prometheus cannot reach {{ $labels.instance }}"
-          description: "Start the node. If its machine is lost, use KAHUNA.CLUSTER REPLACE or REMOVE."
+          description: "Start the node. If its machine is lost, use KAHUNA.CLUSTER REPLACE or REMOVE. On Kubernetes, delete the claim and the pod instead."
 
       - alert: KahunaNodeNotReady
         expr: kahuna_ready == 0

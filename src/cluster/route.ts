@@ -83,7 +83,8 @@ export class EntryJob extends Job {
 
   /**
    * The attempt has ended without a reply. Its node was last heard from at `heardMs`. An earlier attempt stays in doubt
-   * unless that node has surely received this one: it says so, or would have closed the link if nothing had arrived.
+   * unless that node has surely received this one: it reports that the request was blocked, or has kept the link open
+   * for longer than it would if nothing had arrived.
    */
   endAttempt(heardMs: number): void {
     this.isRetry = true;

@@ -42,6 +42,7 @@ export class LoggedOutcomes {
   read(entry: DecodedEntry): void {
     let changed: Map<Timestamp, string[]> | undefined;
     const keysAt = (timestamp: Timestamp): readonly string[] => (changed ??= changedKeys(entry)).get(timestamp) ?? [];
+    let written: ReadonlyMap<string, Uint8Array> | undefined;
     for (const { key, sealed, timestamp } of entry.records) {
       if (namespaceOfRecord(key) !== TRANSACTION_NAMESPACE || !isKeyRecord(key)) continue;
       const [, kind, name = ''] = /^\{\d+\}([pd])(.+)$/.exec(decodeRecordKey(key).key) ?? [];
@@ -50,7 +51,7 @@ export class LoggedOutcomes {
         continue;
       }
       const decoded = decodeKeyRecord(openRecord(key, sealed).payload);
-      const value = decoded.value ?? assembleValue(decoded, pagesIn(entry, key, decoded));
+      const value = decoded.value ?? assembleValue(decoded, pagesIn((written ??= sealedByKey(entry)), key, decoded));
       if (!isStringValue(value)) continue;
       const bytes = toBytes(value);
       if (kind === 'p') this.#prepared.set(name, decode(INTENT, bytes));
@@ -89,9 +90,16 @@ export class LoggedOutcomes {
   }
 }
 
+function sealedByKey({ records }: DecodedEntry): ReadonlyMap<string, Uint8Array> {
+  return new Map(records.flatMap(({ key, sealed }) => (sealed === null ? [] : [[latin1Of(key), sealed]])));
+}
+
 /** The pages of a long value, which the same entry has written. */
-function pagesIn({ records }: DecodedEntry, recordKey: Uint8Array, decoded: DecodedKey): readonly Uint8Array[] {
-  const written = new Map(records.flatMap(({ key, sealed }) => (sealed === null ? [] : [[latin1Of(key), sealed]])));
+function pagesIn(
+  written: ReadonlyMap<string, Uint8Array>,
+  recordKey: Uint8Array,
+  decoded: DecodedKey,
+): readonly Uint8Array[] {
   return pageKeysIn(recordKey, decoded, decoded.firstPage, decoded.pageCount).map((key) =>
     pageIn(openRecord(key, mustExist(written.get(latin1Of(key)), 'a record comes with its pages')).payload, decoded),
   );

@@ -39,7 +39,7 @@ export interface Settlement {
   readonly committedCount: number;
   /** Transactions that certainly never committed. */
   readonly abortedCount: number;
-  /** They are rolled back, but the lost nodes may have committed them. */
+  /** They are rolled back, but may have committed in other partitions. */
   readonly undecided: readonly DoubtfulTransaction[];
   readonly partial: readonly (DoubtfulTransaction & { readonly timeMs: number })[];
 }

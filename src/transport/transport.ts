@@ -399,7 +399,7 @@ export class Transport {
     const events: ChannelEvents = {
       heard: () => {
         const nowMs = this.#options.platform.clock.monotonicMs();
-        // After a long pause of this process, the data may be as old as the pause. The link stays silent, and is closed.
+        // After a long pause of this process, the data may be as old as the pause. The link will be closed.
         if (link.channel === channel && nowMs - link.lastHeardMs <= SILENCE_MAX_MS) link.lastHeardMs = nowMs;
       },
       message: (kind, payload, isOwned) => {

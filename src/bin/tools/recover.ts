@@ -120,7 +120,7 @@ function lossesOf({ ranges, metadata, unusable, transactions, damaged, sequences
       ? ['No directory has the metadata: users, scripts, functions and cluster settings are missing.']
       : []),
     ...listed(
-      'These transactions were rolled back, because no decision was found. They may have committed, and other partitions may have kept their changes:',
+      'These transactions were rolled back, because no decision was found. They may have committed in other partitions:',
       transactions.undecided,
       ({ name, partitions, keys }) => `${name}, to be decided by partition ${partitions.join()}${keysOf(keys)}`,
     ),

@@ -36,8 +36,8 @@ export const UNFINISHED_RESTORE =
 export const UNFINISHED_RECOVERY =
   'A recovery into this directory has not finished. Empty the directory, and recover again.\n';
 const NOT_JOINED =
-  'this node is to be replaced, but has started as its predecessor; start it with an empty directory, with join and ' +
-  'without initial-cluster, or cancel the replacement with KAHUNA.CLUSTER ACTIVATE';
+  'this node is marked for replacement, but has started under its old id; start it with an empty directory, with ' +
+  'join and without initial-cluster, or cancel the replacement with KAHUNA.CLUSTER ACTIVATE';
 /** Pause before the file is written again, in ms. */
 const STORE_AGAIN_MS = 5_000;
 
@@ -97,7 +97,7 @@ export class Members {
     if (text.revision < (topology.list.epoch ?? 0)) return;
     const list = { ...decodeMembers(text.text), epoch: text.revision };
     const self = list.nodes.find(({ id }) => id === topology.self.id) ?? this.removed();
-    // The successor needs an id of its own, or the old machine could return and vote under the same one.
+    // The new node needs an id of its own, or the old machine could return and vote under the same one.
     if (self.state === 'replacing' && this.#host.hasLostData()) this.#host.process.fatal('removed', NOT_JOINED);
     this.#host.version.follow(list);
     log.info('the members of the cluster', { epoch: text.revision, members: list.nodes.map(({ name }) => name) });

@@ -1,6 +1,7 @@
 /**
  * The balancer. In each round every node reports its loads, and the leader of the metadata group takes the next steps
- * of balance-rules.ts: the repairs that are due, or else one improvement, and that only while nothing else changes.
+ * of balance-rules.ts: the repairs that are due, or else one improvement. While anything else changes, that can only be
+ * a split by size.
  */
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../base/ids.ts';
 import type { Logger } from '../../base/log.ts';

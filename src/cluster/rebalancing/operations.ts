@@ -82,7 +82,7 @@ export class Operations implements RebalancingApi {
       const short = partitionsOf(list).find((id) => wantedOf(next, id).length < wantedOf(list, id).length);
       if (short !== undefined)
         refuse(`no node can take the replica of partition ${short}; add a node, or lower the replication factor`);
-      // The node would wait for ever for a successor that is lost.
+      // A move to a lost node would never end.
       for (const id of partitionsOf(list)) {
         const away = wantedOf(next, id).find((node) => !wantedOf(list, id).includes(node) && !this.#host.isUp(node));
         if (away !== undefined) postpone(`partition ${id} would move to ${nameOf(list, away)}, which is not connected`);

@@ -350,7 +350,7 @@ export class DiskReads implements JobHolder {
     return ahead;
   }
 
-  /** A job that keeps asking for pages gets the whole string if that fits into its spare memory, or else reads ahead. */
+  /** A job that keeps asking for pages gets the whole string if it has the memory, or else reads ahead. */
   #widened(wanted: ByteRange, resident: ResidentKey, job: Job): ByteRange {
     const [{ value }, { start, end }] = [resident, wanted];
     const spareBytes = Math.max(0, Math.floor(this.#bytesLeftFor(job) / 2));
