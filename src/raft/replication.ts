@@ -7,7 +7,8 @@
  *
  * If the leader and its fastest follower are a majority, short appends to the other members are marked as deferrable:
  * their drivers may collect several for one sync. All members still get each entry at once and acknowledge it when it
- * is durable, so the mark affects only timing. If the fastest follower stalls, another one takes its place.
+ * is durable, so the mark affects only timing. If the fastest follower stalls, another one takes its place, and one
+ * commit is about 7 ms late.
  *
  * Rules:
  * - Only entries of the leader's own term are committed by counting (Raft §5.4.2).
