@@ -10,7 +10,7 @@ const BUSY_MS = 600;
 const SHARE_OF_SEEDS = 0.15;
 /** By how much `slow` and late chunks multiply the latency, at most. */
 const SLOWNESS_MAX = 20;
-const LATENESS_MAX = 10;
+export const LATENESS_MAX = 10;
 
 export function withIdlePhases(profile: Profile): Profile {
   const random = new SeededRandom(profile.seed).fork('idle phases');

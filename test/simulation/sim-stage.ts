@@ -7,7 +7,7 @@ import { surelyUntil } from './profile.ts';
 import type { WorkloadName } from './workloads/names.ts';
 import { plain, type Stage } from './workloads/stage.ts';
 import { balancerSettings, movesReplicas } from './topology.ts';
-import { idleLeftMs } from './quiescence.ts';
+import { idleLeftMs, LATENESS_MAX } from './quiescence.ts';
 import type { World } from './world.ts';
 
 /** Errors that workloads expect as answers. */
@@ -28,6 +28,7 @@ export function createSimStage(world: World, workload: WorkloadName, home: strin
     // The node that does not belong to the core loses its power; one that joins cannot be reached before.
     hasFaults: profile.faults.length > 0 || profile.isCoreFirst || world.isGrowing,
     mayHidePauses: profile.faults.includes('suspend') && profile.faults.includes('stepClock'),
+    mayOutlastTimeout: profile.lateChance > 0 && 2 * LATENESS_MAX * profile.latencyMs.max >= profile.commandTimeoutMs,
     nodeCount: machines.length,
     // A replica that moves is on two nodes for a while.
     replicaCount: movesReplicas(profile) ? machines.length : Math.min(profile.replicationFactor, machines.length),

@@ -148,6 +148,8 @@ export class QueueWorkload implements Workload {
     const pushed = waiting.map((_, i) => `last:${i}`);
     for (const [i, element] of pushed.entries()) {
       const outcome = await unrefused(actor, 'RPUSH', QUEUES[i % QUEUES.length] ?? '', element);
+      // Its element must arrive all the same.
+      if (outcome.kind === 'unknown' && this.#stage.mayOutlastTimeout === true) continue;
       if (outcome.kind !== 'ok') throw new Error(`RPUSH fails without faults: ${outcome.error}`);
     }
     const replies = await Promise.all(waiting);

@@ -76,6 +76,8 @@ export interface Stage {
   readonly hasLastRelease?: boolean;
   /** A machine may be suspended while its wall clock is set back, so that neither clock shows the pause. */
   readonly mayHidePauses?: boolean;
+  /** Even after the faults, the way to a leader and back may take longer than `command-timeout`. */
+  readonly mayOutlastTimeout?: boolean;
   readonly nodeCount: number;
   /**
    * Settings of the history of keys: time in ms, and number of versions. Undefined for the default: only held versions
