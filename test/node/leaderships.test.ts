@@ -34,11 +34,12 @@ describe('leaderships', () => {
     assert.deepEqual(world.failures, []);
   });
 
-  for (const [workMs, expected] of [
-    [500, /"OK"/],
-    [20_000, /TRYAGAIN .* does not lead partition 1 yet/],
+  for (const [work, isWorking, expected] of [
+    ['a burst of long work', (ms) => ms < 500, /"OK"/],
+    ['a burst every three seconds', (ms) => ms % 3_000 < 200, /"OK"/],
+    ['endless long work', () => true, /TRYAGAIN .* does not lead partition 1 yet/],
   ] as const) {
-    it(`keep an operator waiting for at most two command timeouts, beside ${workMs} ms of long work`, async () => {
+    it(`keep an operator waiting for at most a command timeout, beside ${work}`, async () => {
       const { scene, leader, target, third } = await beforeTransfer();
       const { time } = scene.cluster;
       const { host } = scene.replicaAt(leader, 1).leadership.leaderState;
@@ -47,10 +48,10 @@ describe('leaderships', () => {
       host.noteProgress();
       operator.send('KAHUNA.CLUSTER', 'TRANSFER', '1', target);
       while (operator.replies.length === 0) {
-        if (time.monotonicMs() - startMs < workMs) host.noteProgress();
+        if (isWorking(time.monotonicMs() - startMs)) host.noteProgress();
         await time.pass(100);
       }
-      assert.ok(time.monotonicMs() - startMs <= 2 * host.commandTimeoutMs + 100);
+      assert.ok(time.monotonicMs() - startMs <= host.commandTimeoutMs + 100);
       assert.match(JSON.stringify(operator.replies[0]), expected);
       await scene.close();
     });

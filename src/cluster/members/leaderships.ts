@@ -184,8 +184,7 @@ export class Leaderships {
     const partitions = new Map(topology.partitions.map((partition) => [partition.id, partition]));
     for (const [group, replica] of replicas) {
       if (!replica.isServing || now < (this.#nextAttemptMs.get(group) ?? now)) continue;
-      // Long requests that make progress would have to begin again.
-      if ((replica.leadership.leaderState?.host.graceUntilMs ?? 0) > now) continue;
+      if (this.#hasLongWork(replica, now)) continue;
       const [to, whom] = this.#nextLeaderOf(replica, partitions.get(group));
       if (to === node) continue;
       const isAwaited = this.#isPinned(group) && !this.#nextAttemptMs.has(group);
@@ -195,6 +194,12 @@ export class Leaderships {
       this.#host.log.info(`hands leadership to ${whom}`, { group, to });
       replica.leadership.transfer(to);
     }
+  }
+
+  /** It would have to begin again. An operator waits only for a pause in it, because short bursts may never cease. */
+  #hasLongWork({ group, leadership }: Replica, nowMs: number): boolean {
+    const { graceUntilMs = 0, commandTimeoutMs = 0 } = leadership.leaderState?.host ?? {};
+    return graceUntilMs - (this.#isPinned(group) ? Math.max(0, commandTimeoutMs - MOVE_GAP_MS) : 0) > nowMs;
   }
 
   /** The groups of the metadata and of the ephemeral keys are not partitions, and follow only the zones. */

@@ -46,7 +46,6 @@ export function createRebalancingComponents(
     text: components.metadata.members,
     replicas: components.engine.durable.replicas,
     leaderOf: (group: GroupId) => routes.route(group).leader,
-    lastProgressMs: (group: GroupId) => components.progress.lastProgressMs(group),
   };
   const reconciler = new ReplicaReconciler({
     ...host,

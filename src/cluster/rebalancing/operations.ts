@@ -54,8 +54,6 @@ export interface OperationsHost {
   readonly isUp: IsUp;
   /** 0 = none is known. */
   readonly leaderOf: (group: GroupId) => NodeId;
-  /** See WorkProgress.lastProgressMs. */
-  readonly lastProgressMs: (group: GroupId) => number;
 }
 
 export class Operations implements RebalancingApi {
@@ -142,10 +140,8 @@ export class Operations implements RebalancingApi {
 
   /** The current leader hands over when it reads the list (members/leaderships.ts). */
   async transfer(partition: GroupId, name: string, timeoutMs: number): Promise<void> {
-    const { clock, timers, leaderOf, lastProgressMs } = this.#host;
-    const startMs = clock.monotonicMs();
-    // The leader postpones a transfer for a command timeout after long work, which would use up the whole wait.
-    const deadlineMs = (): number => startMs + (lastProgressMs(partition) + timeoutMs > startMs ? 2 : 1) * timeoutMs;
+    const { clock, timers, leaderOf } = this.#host;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
     let chosen: NodeId = 0;
     // A choice that is in the list already is written again: the leader tries again at each new list.
     await this.#change((list) => {
@@ -155,7 +151,7 @@ export class Operations implements RebalancingApi {
       return withPinned(withLeader(list, partition, chosen), partition);
     });
     while (leaderOf(partition) !== chosen) {
-      if (clock.monotonicMs() >= deadlineMs())
+      if (clock.monotonicMs() >= deadlineMs)
         postpone(`${name} does not lead partition ${partition} yet; it will as soon as it can`);
       await sleep({ timers }, LOOK_MS);
     }
