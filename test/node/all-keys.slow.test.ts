@@ -376,6 +376,27 @@ describe('commands about all keys, within a transaction over several partitions'
     assert.equal(await client.call('GET', 'a'), null);
   });
 
+  it('commit after several command timeouts', async () => {
+    const { client } = await open({ 'command-timeout': 500 }, { members: THREE, latencyMs: 10 });
+    const script = `redis.call('SET', 'a', redis.call('DBSIZE')) for i = 1, 90 do redis.call('GET', i) end`;
+    assert.equal(await client.call('EVAL', script, '0'), null);
+    assert.equal(await client.call('GET', 'a'), '0');
+  });
+
+  for (const [what, call] of [
+    ['fetch', ['RENAME', 'set', 'a']],
+    ['store', ['SADD', 'a', ...names('', 40_000)]],
+  ] as const) {
+    it(`keep to that time while they ${what} a large collection`, async () => {
+      const { world, client } = await open({ 'command-timeout': 500 }, { members: THREE, latencyMs: 100 });
+      if (what === 'fetch') for (let i = 0; i < 15; i++) await client.call('SADD', 'set', ...names(`${i}:`, 4_000));
+      const startMs = world.time.monotonicMs();
+      assert.deepEqual(await exec(client, ['DBSIZE'], call), allKeysTooLong(2_000));
+      assert.equal(await client.call('EXISTS', 'a'), 0);
+      assert.ok(world.time.monotonicMs() - startMs < 3_000, `${world.time.monotonicMs() - startMs} ms`);
+    });
+  }
+
   it('end with an error if they list too much, and let others go on', async () => {
     const { client } = await open();
     await fill(client, ['k'.repeat(READ_BYTES_MAX / 256)]);

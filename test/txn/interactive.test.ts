@@ -272,6 +272,33 @@ describe('a pessimistic transaction', () => {
     assert.deepEqual([await world.ask('GET', '1a'), await world.ask('GET', '2b')], ['$1 1', '$1 1']);
   });
 
+  it('shows no value that contradicts an earlier one after it has lost a lock', async () => {
+    const world = await heardOf();
+    await world.run(['MSET', '1a', '100', '2b', '0']);
+    const run = begin(world, 'pessimistic');
+    assert.equal(await run('GET', '1a'), '$3 100');
+    world.leader(1).leaderState.view.participants.drop(() => true);
+    assert.equal(await world.run(['DECRBY', '1a', '50'], ['INCRBY', '2b', '50']), '*2 :50 :50');
+    assert.match(await run('GET', '2b'), /^-CONFLICT/);
+  });
+
+  it('keeps its locks until its own timeout after a long step', async () => {
+    const world = await heardOf();
+    const run = begin(world, 'pessimistic');
+    let attempt;
+    const { twoPhase } = world;
+    const lockInOrder = twoPhase.lockInOrder.bind(twoPhase);
+    twoPhase.lockInOrder = (one, keys) => lockInOrder((attempt = one), keys);
+    await run('INCR', '1a');
+    await world.pass(world.commandTimeoutMs);
+    twoPhase.prolong(attempt);
+    await world.pass(3 * world.commandTimeoutMs);
+    const other = world.submit(1, ['INCR', '1a']);
+    await world.settle();
+    assert.match(await run('COMMIT'), /^:/);
+    assert.equal(await world.settled(other), ':2');
+  });
+
   it('locks the keys that it writes, also without reading them', async () => {
     const world = await heardOf();
     const run = begin(world, 'pessimistic');

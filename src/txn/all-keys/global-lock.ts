@@ -30,8 +30,7 @@ import { GLOBAL_LOCK_ANSWER } from '../../partition/records/global-lock-codec.ts
 import { globalLockKey, type PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import { cursorAtSlot, slotOfCursor } from '../../partition/records/scanner.ts';
 import type { KeyName, KeyWrite, TransactionId } from '../../partition/records/transaction-parts.ts';
-import { allKeysTooLarge, allKeysTooLong, fail } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
+import { allKeysTooLarge, fail } from '../../resp/errors.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
@@ -39,9 +38,9 @@ import type { TransactionTools } from '../commit/two-phase-client.ts';
 import { fetchedBytes } from '../evaluation/fetched-keys.ts';
 import { NotFetched, NotListed } from '../evaluation/needs.ts';
 import { writesOf } from '../evaluation/write-encoding.ts';
-import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
+import type { KeyAccess } from '../fetch/fetcher.ts';
 import { keysByGroup } from '../keys.ts';
-import { FETCHED_KEY_BYTES, GLOBAL_LOCK_TIMEOUTS_MAX } from '../limits.ts';
+import { FETCHED_KEY_BYTES } from '../limits.ts';
 import { answerOf, CONFLICT } from '../step-replies.ts';
 import type { LockedKeyspace } from './locked-keyspace.ts';
 
@@ -68,8 +67,6 @@ export class GlobalLock implements KeyAccess {
   readonly #lastSlots: Slot[] = [];
   /** The keys that are fetched with the first one that is needed. */
   #declared: readonly KeyName[] = [];
-  /** Monotonic ms at which the attempt got the partition locks. */
-  #sinceMs = 0;
   #bytes = 0;
   #prefetchCount = PREFETCH_KEYS_MIN;
 
@@ -89,17 +86,9 @@ export class GlobalLock implements KeyAccess {
     const { host, twoPhase } = this.#tools;
     this.#declared = keys;
     await twoPhase.mustLock(this.#attempt, this.#locks, isOrdered);
-    this.#sinceMs = host.clock.monotonicMs();
+    this.#attempt.globallyLockedAtMs = host.clock.monotonicMs();
     await this.#askAll(globalLockSpec);
     this.#attempt.trace?.lap('global lock');
-  }
-
-  renewLocks(): ErrorReply | null {
-    const { host, twoPhase } = this.#tools;
-    const limitMs = GLOBAL_LOCK_TIMEOUTS_MAX * host.commandTimeoutMs;
-    if (host.clock.monotonicMs() > this.#sinceMs + limitMs) return allKeysTooLong(limitMs);
-    twoPhase.prolong(this.#attempt);
-    return null;
   }
 
   async supply(need: NotResident): Promise<void> {
@@ -112,7 +101,7 @@ export class GlobalLock implements KeyAccess {
   }
 
   changes(): Changes {
-    mustRenewLocks(this);
+    this.#tools.twoPhase.mustProlong(this.#attempt);
     const { view } = this.#attempt;
     const { changed } = this.#source;
     const everywhere = (change: PartitionWideChange): readonly KeyWrite[] =>
@@ -225,7 +214,7 @@ export class GlobalLock implements KeyAccess {
   /** `keys`: the keys whose objects were requested. */
   async #ask<T>(index: number, step: Step<T>, request: T, keys: readonly KeyName[] = []): Promise<ScanPage> {
     const [attempt, source] = [this.#attempt, this.#source];
-    mustRenewLocks(this);
+    this.#tools.twoPhase.mustProlong(attempt);
     const group = mustExist(this.#groups[index], 'the partition is one of the attempt');
     const { deadlineMs, mark } = attempt;
     const reply = await this.#tools.host.leaders.step(group, step, request, { deadlineMs, mark });

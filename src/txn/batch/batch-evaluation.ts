@@ -11,7 +11,8 @@ import type { Attempt } from '../commit/attempt.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import { NotFetched, ScopeNeeded } from '../evaluation/needs.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
-import { type KeyAccess, mustRenewLocks } from '../fetch/fetcher.ts';
+import type { TransactionTools } from '../commit/two-phase-client.ts';
+import type { KeyAccess } from '../fetch/fetcher.ts';
 import type { TransactionHost } from '../host.ts';
 import { DISCOVERY_TIMEOUTS_MAX } from '../limits.ts';
 import { withAnswer } from './forwarding.ts';
@@ -26,8 +27,7 @@ import {
 import type { EvaluatedMember, Member, Outcome } from './member.ts';
 import type { MemberWrites } from './member-writes.ts';
 
-interface Context {
-  readonly host: TransactionHost;
+interface Context extends TransactionTools {
   readonly attempt: Attempt;
   readonly access: KeyAccess;
   /** Null if the members share a revision. */
@@ -81,13 +81,13 @@ export async function evaluateBatch(context: Context, outcomes: Map<Member, Outc
 
 /** `rest` returns the member and those after it. Their needs are predicted together, so they share the round trips. */
 async function evaluateMember(context: Context, member: Member, rest: () => readonly Member[]): Promise<Outcome> {
-  const { host, attempt, access } = context;
+  const { host, twoPhase, attempt, access } = context;
   const { view } = attempt;
   const { isShared } = view;
   const { request } = member;
   let [sliceCount, roundCount] = [0, 0];
   let suppliedMs = 0;
-  const mayGoOn = (): boolean => access.renewLocks() === null;
+  const mayGoOn = (): boolean => twoPhase.prolong(attempt) === null;
   const supply = async (need: NotResident, realWork: number): Promise<void> => {
     attempt.trace?.lap('evaluate');
     if (isShared && roundCount === MEMBER_ROUNDS_MAX) throw new ScopeNeeded('alone');
@@ -95,7 +95,7 @@ async function evaluateMember(context: Context, member: Member, rest: () => read
     const isOwn = !isShared || attempt.participants.size > 0;
     if (need instanceof NotFetched && isOwn) member.keys.addAll(access.retryKeys(need.names));
     if (isShared && need instanceof NotFetched && need.names.length > MEMBER_KEYS_MAX) throw new ScopeNeeded('alone');
-    if (attempt.participants.size > 0) mustRenewLocks(access);
+    if (attempt.participants.size > 0) twoPhase.mustProlong(attempt);
     const requests = rest().map((one) => one.request);
     await access.supply(need, { requests, earlier: isShared ? view.writes : null, realWork, isWanted: mayGoOn });
     const nowMs = host.clock.monotonicMs();

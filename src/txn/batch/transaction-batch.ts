@@ -157,7 +157,7 @@ export class TransactionBatch {
       const outcomes = new Map<Member, Outcome>(this.#members.map((member) => [member, 'later']));
       const hasOwnRevisions = outcomes.size > 1 && host.keepsHistory && host.hasFeature('revisionOrder');
       const memberWrites = hasOwnRevisions ? new MemberWrites(attempt.view.writes) : null;
-      const evaluated = await evaluateBatch({ host, attempt, access: this.#access, memberWrites }, outcomes);
+      const evaluated = await evaluateBatch({ host, twoPhase, attempt, access: this.#access, memberWrites }, outcomes);
       const uncertain = await this.#commit(evaluated, memberWrites);
       for (const one of evaluated) {
         if (uncertain === null) outcomes.set(one.member, this.#announce(one));

@@ -16,7 +16,7 @@ export interface ParticipantProgress {
   term: Term;
   /** Partition time of its last answer, ms; 0 = none yet. */
   nowMs: number;
-  /** Monotonic ms at which that answer came. */
+  /** Monotonic ms at which that time was first reported. It stands still under the global lock. */
   heardMs: number;
   isLocked: boolean;
   /** The keys of a lock request that has no answer yet. */
@@ -64,6 +64,8 @@ export class Attempt {
   lateMs = 0;
   /** Monotonic ms at which it last asked for locks. */
   lockRequestedAtMs = Number.NEGATIVE_INFINITY;
+  /** Monotonic ms at which it asked for the global lock. */
+  globallyLockedAtMs = Number.POSITIVE_INFINITY;
   /** It is expected only to read these keys, so it shares their locks. */
   readOnlyKeys = NO_KEYS;
   /** The partitions that it has asked to prepare. */
@@ -127,8 +129,8 @@ export class Attempt {
       if (participant.term !== 0 && participant.term !== fetched.term) return false;
       participant.term = fetched.term;
     }
+    if (participant.nowMs !== fetched.nowMs) participant.heardMs = heardMs;
     participant.nowMs = fetched.nowMs;
-    participant.heardMs = heardMs;
     if (fetched.term !== participant.closed?.term) this.isOfOneSnapshot = false;
     this.view.source.heard(fetched.nowMs, fetched.wallMs, heardMs);
     for (let i = 0; i < names.length; i++) {

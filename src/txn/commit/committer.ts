@@ -15,7 +15,7 @@ import { blobSize } from '../../values/blob.ts';
 import { type Mark, stepAlone, type TransactionHost } from '../host.ts';
 import { keysByGroup } from '../keys.ts';
 import { WRITTEN_BYTES_MAX } from '../limits.ts';
-import { CONFLICT, isTransient, isUncertain, outcomeOf } from '../step-replies.ts';
+import { CONFLICT, isTransient, isUncertain, outcomeOf, replyOfError } from '../step-replies.ts';
 import type { Attempt } from './attempt.ts';
 import type { Decisions } from './decisions.ts';
 import { withStagedValue } from './staging.ts';
@@ -46,7 +46,7 @@ const ABANDONED: Outcome = { isDone: false, timestamp: 0 };
 
 /** See TwoPhaseClient. */
 interface Locks {
-  prolong(attempt: Attempt): void;
+  mustProlong(attempt: Attempt): void;
   release(attempt: Attempt, but?: readonly GroupId[]): void;
 }
 
@@ -70,14 +70,13 @@ export class Committer {
     { reads, writes: changes, forwarded, isFollowed = false, at }: Changes,
   ): Promise<Timestamp | ErrorReply> {
     const { id } = attempt;
-    const goesOn = (): void => this.#locks.prolong(attempt);
+    const staging = { host: this.#host, attempt, goesOn: () => this.#locks.mustProlong(attempt) };
     // A staged value would choose the anchor.
-    const writes =
-      forwarded === undefined ? await withStagedValue(changes, { host: this.#host, attempt, goesOn }) : changes;
+    const writes = forwarded === undefined ? await withStagedValue(changes, staging).catch(replyOfError) : changes;
     const isOutdated = attempt.groups !== this.#host.partitions.groups || hasOtherTerm(attempt, forwarded);
-    if (writes === null || attempt.isAbandoned || isOutdated) {
+    if (writes instanceof ErrorReply || attempt.isAbandoned || isOutdated) {
       this.#locks.release(attempt);
-      return CONFLICT;
+      return writes instanceof ErrorReply ? writes : CONFLICT;
     }
     if (writes.reduce((sum, write) => sum + sizeOf(write), 0) > WRITTEN_BYTES_MAX) {
       this.#locks.release(attempt);

@@ -9,10 +9,12 @@ import { STAGE_STATES, stageSpec } from '../../partition/evaluate/steps/staged-v
 import { STAGED_ELEMENTS_MAX, STAGED_VALUES_BYTES_MAX } from '../../partition/limits.ts';
 import { pageAt } from '../../partition/records/element-pages.ts';
 import type { KeyWrite } from '../../partition/records/transaction-parts.ts';
+import { fail } from '../../resp/errors.ts';
 import { ErrorReply } from '../../resp/reply.ts';
 import { LargeCollection } from '../../values/collections/large.ts';
 import { pack, type PackedCollection } from '../../values/collections/packed.ts';
 import type { TransactionHost } from '../host.ts';
+import { CONFLICT } from '../step-replies.ts';
 import type { Attempt } from './attempt.ts';
 
 /** A collection with more elements, or more bytes, is sent before the commit. */
@@ -32,11 +34,11 @@ interface LongWrite {
   readonly collection: LargeCollection;
 }
 
-/** The writes as they are committed; null if the staged value was lost. `goesOn` is called on progress. */
+/** The writes as they are committed. Throws CONFLICT if the staged value was lost. `goesOn` is called on progress. */
 export async function withStagedValue(
   writes: readonly KeyWrite[],
   { host, attempt, goesOn }: { host: TransactionHost; attempt: Attempt; goesOn: () => void },
-): Promise<readonly KeyWrite[] | null> {
+): Promise<readonly KeyWrite[]> {
   const long = longest(writes);
   if (long === null || long.collection.bytes > STAGED_VALUES_BYTES_MAX) return writes;
   const { write, collection } = long;
@@ -58,7 +60,7 @@ export async function withStagedValue(
     const state = await ask(position, elements);
     // A node of an earlier version receives the collection with the commit instead.
     if (state instanceof ErrorReply && position === 0) return writes;
-    if (state !== STAGE_STATES.open) return null;
+    if (state !== STAGE_STATES.open) fail(CONFLICT);
     position += elements.count;
   }
   // An element's record is about as large as the element in memory.
@@ -66,10 +68,10 @@ export async function withStagedValue(
   while (clock.monotonicMs() < untilMs) {
     const state = await ask(position, null);
     if (state === STAGE_STATES.written) return writes.map((one) => (one === write ? staged(write) : one));
-    if (state !== STAGE_STATES.open) return null;
+    if (state !== STAGE_STATES.open) fail(CONFLICT);
     await sleep(host, ASK_MS);
   }
-  return null;
+  return fail(CONFLICT);
 }
 
 function longest(writes: readonly KeyWrite[]): LongWrite | null {

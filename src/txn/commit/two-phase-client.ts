@@ -16,7 +16,7 @@ import {
 } from '../../partition/evaluate/steps/participant-reads.ts';
 import { CHECK_REQUEST, KEY_NAMES, type LockMode } from '../../partition/records/transaction-messages.ts';
 import type { KeyCheck, KeyName, TransactionId } from '../../partition/records/transaction-parts.ts';
-import { fail } from '../../resp/errors.ts';
+import { allKeysTooLong, fail } from '../../resp/errors.ts';
 import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { TransactionView } from '../evaluation/transaction-view.ts';
 import { RemoteRequester } from '../fetch/remote-requester.ts';
@@ -29,7 +29,7 @@ import { Committer } from './committer.ts';
 import { DeadlockDetector } from './deadlocks.ts';
 import { Decisions } from './decisions.ts';
 import { LOCK_GRACE_TIMEOUTS } from '../../partition/limits.ts';
-import { LOCK_STEP_TIMEOUTS } from '../limits.ts';
+import { GLOBAL_LOCK_TIMEOUTS_MAX, LOCK_STEP_TIMEOUTS } from '../limits.ts';
 
 export interface TransactionTools {
   readonly host: TransactionHost;
@@ -205,21 +205,33 @@ export class TwoPhaseClient {
   /** Gives an attempt that has waited as much time as a new one. */
   renew(attempt: Attempt): void {
     attempt.deadlineMs = this.#laterMs();
-    attempt.leaseUntilMs = attempt.deadlineMs + this.#host.commandTimeoutMs;
+    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, attempt.deadlineMs + this.#host.commandTimeoutMs);
   }
 
-  /** Gives a slow attempt its full time again, and extends its locks and the requests that wait for them. */
-  prolong(attempt: Attempt): void {
+  /**
+   * Gives a slow attempt its full time again, and extends its locks and the requests that wait for them. Returns an
+   * error instead if it has held the global lock for too long.
+   */
+  prolong(attempt: Attempt): ErrorReply | null {
     const { commandTimeoutMs } = this.#host;
-    if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return;
+    const limitMs = GLOBAL_LOCK_TIMEOUTS_MAX * commandTimeoutMs;
+    if (this.#nowMs() > attempt.globallyLockedAtMs + limitMs) return allKeysTooLong(limitMs);
+    if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return null;
     const { id, mark, sinceMs } = attempt;
     this.renew(attempt);
-    const renewal = { id, leaseMs: 2 * commandTimeoutMs };
+    const renewal = { id, leaseMs: Math.floor(attempt.leaseUntilMs - this.#nowMs()) };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
         void this.#host.leaders.step(group, renewSpec, renewal, { deadlineMs: this.#laterMs(), mark, sinceMs });
     }
+    return null;
+  }
+
+  /** As `prolong`, but throws its error as ReplyError. */
+  mustProlong(attempt: Attempt): void {
+    const error = this.prolong(attempt);
+    if (error !== null) fail(error);
   }
 
   /** Releases the attempt's locks, except in partitions `but`, where it is prepared or committed. */

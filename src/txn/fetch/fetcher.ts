@@ -18,7 +18,6 @@ import { isPartitionLock } from '../../partition/records/key-locks.ts';
 import type { PartitionWideChange } from '../../partition/records/open-transactions.ts';
 import type { KeyCheck, KeyName } from '../../partition/records/transaction-parts.ts';
 import { fail } from '../../resp/errors.ts';
-import type { ErrorReply } from '../../resp/reply.ts';
 import { TRANSACTION_NAMESPACE } from '../../values/value.ts';
 import type { Attempt } from '../commit/attempt.ts';
 import type { Changes } from '../commit/committer.ts';
@@ -40,8 +39,6 @@ const PREDICTED_TIMEOUTS = 0.25;
 export interface KeyAccess {
   /** Is called before the evaluation. If `isOrdered`, the attempt waits for locks that others hold. */
   open(keys: readonly KeyName[], isOrdered: boolean, willRead: boolean): Promise<void>;
-  /** Extends the locks during long work. Returns the error if the work must stop instead. */
-  renewLocks(): ErrorReply | null;
   /** Gets what the evaluation lacks. It throws `need` again if no leader can meet it. */
   supply(need: NotResident, run: Run): Promise<void>;
   /** What the evaluation has read and written. */
@@ -50,11 +47,6 @@ export interface KeyAccess {
   confirm(reads: readonly KeyCheck[]): Promise<void>;
   /** Of the keys that this attempt has used, those for which the next one should queue. */
   retryKeys(used: readonly KeyName[]): readonly KeyName[];
-}
-
-export function mustRenewLocks(access: KeyAccess): void {
-  const error = access.renewLocks();
-  if (error !== null) fail(error);
 }
 
 export class Fetcher implements KeyAccess {
@@ -104,11 +96,6 @@ export class Fetcher implements KeyAccess {
   #isLocal({ key }: KeyName): boolean {
     const { node, partitions } = this.#tools.host;
     return partitions.leaderOf(partitions.groupOf(key)) === node;
-  }
-
-  renewLocks(): null {
-    this.#tools.twoPhase.prolong(this.#attempt);
-    return null;
   }
 
   async supply(need: NotResident, run: Run): Promise<void> {

@@ -21,7 +21,7 @@ import { beginCopy } from './copied-elements.ts';
 /** See TwoPhaseClient. */
 interface Attempts {
   newId(): TransactionId;
-  prolong(attempt: Attempt): void;
+  mustProlong(attempt: Attempt): void;
 }
 
 export class RemoteRequester {
@@ -53,7 +53,7 @@ export class RemoteRequester {
       names.map((key) => beginCopy(this.#host, attempt, key, this.#attempts.newId())),
     );
     await copied?.();
-    await allWhenSettled(copies.map((fetch) => fetch(isIndexed, () => this.#attempts.prolong(attempt))));
+    await allWhenSettled(copies.map((fetch) => fetch(isIndexed, () => this.#attempts.mustProlong(attempt))));
   }
 
   async #call(attempt: Attempt, { names, written, protocol, calls, need }: RemoteRequest): Promise<Called> {

@@ -11,7 +11,8 @@
  * holds a key, the commit queues for the locks and tries again; the values read must still be current then.
  *
  * Pessimistic: every key is locked before it is read or written, until the end of the transaction. A command waits
- * for a lock no longer than its time limit. In a deadlock, one of the transactions fails (deadlocks.ts).
+ * for a lock no longer than its time limit. In a deadlock, one of the transactions fails (deadlocks.ts). A lock can be
+ * lost unnoticed, so earlier reads are compared as above.
  *
  * Serializable: in both modes the commit validates all reads, absent keys included, even if nothing was written. So
  * correctness depends on no clock and on no lock in a leader's memory. A change of leader does no harm, unless a lock
@@ -182,8 +183,7 @@ export class InteractiveTransaction {
       },
     }).run();
     this.#mustBeOpen();
-    const isOptimistic = this.#options.mode === 'optimistic' && this.#options.timestamp === 0;
-    if (!reads.areCompared && isOptimistic && !this.#attempt.isOfOneSnapshot) {
+    if (!reads.areCompared && this.#options.timestamp === 0 && !this.#attempt.isOfOneSnapshot) {
       this.#startStep();
       view.source.forgetUnread([]);
       if (!(await this.#isStillSo(view.source.reads()))) fail(await this.#fencedOr(CHANGED));
@@ -234,7 +234,7 @@ export class InteractiveTransaction {
     return this.#asOfReads.run(request, this.#options.timestamp, { mayAskLeader: true });
   }
 
-  /** False if a key that was read earlier has changed. An optimistic transaction checks that only if `compares`. */
+  /** False if a key that was read earlier has changed. A serializable transaction checks that only if `compares`. */
   async #fetch(names: readonly KeyName[], compares: boolean): Promise<boolean> {
     const { timestamp, mode, isReadOnly } = this.#options;
     if (timestamp !== 0) {
@@ -245,9 +245,9 @@ export class InteractiveTransaction {
       await this.#asOfReads.fetch({ timestamp, add }, names, options);
       return true;
     }
-    if (mode === 'pessimistic') return this.#lock(this.#attempt, names);
     if (this.#attempt.participants.size === 0) this.#twoPhase.noteClosed(this.#attempt);
-    await this.#twoPhase.read(this.#attempt, names);
+    if (mode === 'optimistic') await this.#twoPhase.read(this.#attempt, names);
+    else if (!(await this.#lock(this.#attempt, names))) return false;
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null || !compares) return true;
     this.#view.source.forgetUnread(names);
