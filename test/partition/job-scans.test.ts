@@ -23,4 +23,22 @@ describe('a scan', () => {
       assert.deepEqual(keys.sort(), ['hash', 'kept', 'string']);
     });
   }
+
+  it('keeps only the matching names of what is written while it reads, and sees those keys', async () => {
+    const leader = await TestLeader.create();
+    await leader.ask('SET', 'old:wanted', 'v');
+    const { scanner } = leader;
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const scan = scanner.scan.bind(scanner);
+    scanner.scanAtOnce = () => undefined;
+    scanner.scan = (...args) => scan(...args).then((page) => ended.then(() => page));
+    leader.submit('keys', ['KEYS', '*:wanted'], { sessionOrder: 99 });
+    await leader.settle();
+    await leader.ask('MSET', 'new:wanted', 'v', 'other', 'v');
+    await leader.ask('DEL', 'old:wanted');
+    assert.deepEqual(leader.leaderState.scans.appliedAfter(0), []);
+    end();
+    await leader.settle();
+    assert.equal(leader.answers.at(-1), 'keys: *1 $10 new:wanted');
+  });
 });

@@ -249,7 +249,7 @@ describe('a read that takes longer than the command timeout', () => {
   }
 
   it('ends without harm to the leader once its request is gone', async () => {
-    const results = new ReadResults({ appliedIndex: 0 });
+    const results = new ReadResults();
     const job = {};
     const source = { iterate: () => ({ next: () => assert.fail('a page was read') }) };
     const read = (isOver) => {

@@ -5,6 +5,7 @@
 import { strict as assert } from 'node:assert';
 import * as fc from 'fast-check';
 import { tagOfSlot } from '../../src/base/slots.ts';
+import { SCAN_CURSORS_MAX } from '../../src/partition/limits.ts';
 import { Scanner } from '../../src/partition/records/scanner.ts';
 import { encodeRecordKey } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
@@ -218,6 +219,18 @@ describe('scanner', () => {
       cursor = next;
     } while (cursor !== 0n && pages.length < 5);
     assert.deepEqual(pages, [['a'], ['c'], ['d']]);
+  });
+
+  it('continues a slow scan at a deleted key, however many pages a fast one has read meanwhile', async () => {
+    const leader = await createLeader();
+    const keys = Array.from({ length: SCAN_CURSORS_MAX + 20 }, (_, i) => `{x}${String(i).padStart(5, '0')}`);
+    await leader.ask('MSET', ...keys.flatMap((key) => [key, 'v']));
+    const slow = page(await leader.ask('SCAN', '0', 'COUNT', '2'));
+    const request = { namespace: 0, matches: () => true, filter: '*' };
+    let { next: cursor } = await leader.scanner.scan({ ...request, cursor: 0n, count: 3 });
+    while (cursor !== 0n) cursor = (await leader.scanner.scan({ ...request, cursor, count: 1 })).next;
+    await leader.ask('DEL', keys[1]);
+    assert.deepEqual(page(await leader.ask('SCAN', slow.cursor, 'COUNT', '1')).keys, [keys[2]]);
   });
 
   it('reads a page once for a transaction that asks for it repeatedly, and corrects it each time', async () => {

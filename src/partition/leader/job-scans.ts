@@ -5,7 +5,8 @@
  *
  * The changed keys are read from the log entries when a scan needs them, so writes pay nothing for this.
  *
- * Invariant: an entry is remembered until LevelDB holds it and no page or pin (range-reads.ts) is older than it.
+ * Invariant: an entry is remembered until LevelDB holds it and no pin (range-reads.ts) is older than it. KEYS may read
+ * for minutes, so an older page keeps only the names that match its pattern.
  */
 import type { LogIndex } from '../../base/ids.ts';
 import type { ScanPage, ScanRequest } from '../../commands/framework/view.ts';
@@ -40,6 +41,13 @@ interface RecentEntry {
   names: readonly KeyName[] | null;
 }
 
+/** A page that a job has, or is reading. */
+interface PageRead {
+  readonly request: ScanRequest;
+  readonly appliedIndex: LogIndex;
+  readonly isOver: () => boolean;
+}
+
 interface JobScansParts {
   readonly view: EvaluationView;
   readonly batch: Batch;
@@ -52,6 +60,10 @@ export class JobScans {
   readonly #batch: Batch;
   readonly #results: ReadResults;
   #entries: RecentEntry[] = [];
+  /** Oldest first. */
+  #reads: PageRead[] = [];
+  /** Of the entries before `#entries`, the changed keys that one of `#reads` may lack. */
+  #matched: { readonly index: LogIndex; readonly names: readonly KeyName[] }[] = [];
   /** The keys that the open batch changes before `position`; null until a scan needs them. */
   #inBatch: { readonly names: KeyName[]; position: number } | null = null;
 
@@ -95,7 +107,7 @@ export class JobScans {
     const range = this.#uncorrected(request);
     const changed = new Set<string>();
     for (const names of this.#changedAfter(range.appliedIndex)) {
-      for (const { namespace, key } of names) if (namespace === request.namespace) changed.add(key);
+      for (const name of names) if (isWanted(request, name)) changed.add(name.key);
     }
     // A lock that looks expired may be kept alive by a waiting renewal. The page does not show that, so such a key is
     // looked up like a changed one.
@@ -103,12 +115,9 @@ export class JobScans {
       if (hasFieldExpired(expiresAtMs, nowMs) && this.#mayBeOverdue({ ...request, key }, expiresAtMs)) changed.add(key);
     }
     const flushedAt = this.#view.namespaces.flushedAt(request.namespace);
-    const keys = liveKeys(range, request, { flushedAt, nowMs }).filter(
-      (key) => !changed.has(key) && request.matches(key),
-    );
+    const keys = liveKeys(range, request, { flushedAt, nowMs }).filter((key) => !changed.has(key));
     for (const key of changed) {
-      if (!request.matches(key) || !isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range))
-        continue;
+      if (!isWithin(encodeRecordKey(this.#host.slotOf(key), request.namespace, key), range)) continue;
       const present = this.#view.peek(request.namespace, key);
       if (present === undefined) continue;
       if (request.type === undefined || VALUE_TYPES[typeOf(present.value)] === request.type) keys.push(key);
@@ -131,11 +140,12 @@ export class JobScans {
     const range = this.#results.has(name) ? undefined : this.#host.scanner.scanAtOnce(request, options);
     if (range !== undefined) return { ...range, appliedIndex: this.#host.appliedIndex };
     const read = (isOver: () => boolean): Promise<Page | ErrorReply> => answerOf(this.#read(request, keyCount, isOver));
-    return this.#results.result<Page>(name, read, { isCorrected: true });
+    return this.#results.result<Page>(name, read);
   }
 
   async #read(request: ScanRequest, keyCount: number, isOver: () => boolean): Promise<Page> {
     const { scanner, appliedIndex, appliedState, budget: memory } = this.#host;
+    this.#reads.push({ request, appliedIndex, isOver });
     // The page may serve several evaluations, so it must not depend on a flush that can be undone.
     const flushedAt = appliedState.flushedAt[request.namespace] ?? 0;
     const read = new TimedRead(this.#host, isOver);
@@ -160,6 +170,7 @@ export class JobScans {
 
   /** Includes the changes of the present evaluation. */
   *#changedAfter(index: LogIndex): Generator<readonly KeyName[], void, undefined> {
+    for (const older of this.#matched) if (older.index > index) yield older.names;
     yield* this.loggedAfter(index);
     yield this.#namesInBatch();
     yield this.#view.changes.unsaved.keys;
@@ -183,13 +194,35 @@ export class JobScans {
 
   /** LevelDB holds everything up to `index`, and no pin is older. */
   forgetUpTo(index: LogIndex): void {
-    const floor = Math.min(index, this.#results.oldestIndex);
-    let count = 0;
-    while (count < this.#entries.length && (this.#entries[count] as RecentEntry).index <= floor) count++;
-    if (count > 0) this.#entries.splice(0, count);
+    const forgotten = takeUpTo(this.#entries, index);
+    if (this.#reads.length === 0) return;
+    this.#reads = this.#reads.filter(({ isOver }) => !isOver());
+    const oldestIndex = this.#reads[0]?.appliedIndex ?? Number.POSITIVE_INFINITY;
+    takeUpTo(this.#matched, oldestIndex);
+    // The pages of one script usually share their pattern.
+    const byPattern = new Map(this.#reads.map(({ request }) => [`${request.namespace} ${request.filter}`, request]));
+    const requests = [...byPattern.values()];
+    for (const entry of forgotten) {
+      if (entry.index <= oldestIndex) continue;
+      const names = (entry.names ?? keysChangedBy(entry.data)).filter((name) =>
+        requests.some((request) => isWanted(request, name)),
+      );
+      if (names.length > 0) this.#matched.push({ index: entry.index, names });
+    }
   }
 
   clear(): void {
     this.#entries = [];
+    this.#reads = [];
+    this.#matched = [];
   }
+}
+
+function isWanted({ namespace, matches }: ScanRequest, name: KeyName): boolean {
+  return name.namespace === namespace && matches(name.key);
+}
+
+function takeUpTo<T extends { readonly index: LogIndex }>(ascending: T[], index: LogIndex): readonly T[] {
+  const end = ascending.findIndex((one) => one.index > index);
+  return ascending.splice(0, end === -1 ? ascending.length : end);
 }

@@ -90,7 +90,7 @@ export class LeaderState implements EvaluationContext {
     const view = new EvaluationView(this, host.budget);
     const renewals = new Renewals(view, time);
     const waitTable = new WaitTable(host, { time, scheduler, answers, observer: renewals });
-    const results = new ReadResults(host);
+    const results = new ReadResults();
     const scans = new JobScans(host, { view, batch, results });
     const past = new HistoryReads(host, view, results);
     const awaitExpiries = (): void => this.expiries.mustHaveCaughtUp();

@@ -50,9 +50,9 @@ import type { TimedRead } from '../../storage/data/timed-read.ts';
 import { hasFieldExpired } from '../../values/collections/field-ttl.ts';
 import { countBelow } from '../../values/collections/name-ranges.ts';
 import { SEQUENCE_NAMESPACE } from '../../values/value.ts';
-import { SCAN_CURSORS_MAX } from '../limits.ts';
 import { type IndexedNames, LISTED_NAMES_MAX } from './indexed-names.ts';
 import { flushedAsOf, type PastSource } from './past/past-source.ts';
+import { RecentCursors } from './recent-cursors.ts';
 import type { RecordReader } from './record-reader.ts';
 import { type ScannedKey, scannedRecord } from './scanned-record.ts';
 import type { SlotSpan } from './slot-spans.ts';
@@ -107,8 +107,7 @@ export class Scanner {
   /** Greatest slot of all partitions, where the scan of the whole keyspace ends. */
   readonly #endSlot: Slot;
   readonly #index: IndexAccess | undefined;
-  /** Recent cursors, each with its record key, oldest first. */
-  readonly #cursorKeys = new Map<bigint, Uint8Array>();
+  readonly #cursors = new RecentCursors();
 
   /** The slots may change at any time. */
   constructor(data: RecordSource, slots: SlotSpan, endSlot: Slot, index?: IndexAccess) {
@@ -173,7 +172,7 @@ export class Scanner {
     const { slot, hash } = positionOfCursor(cursor);
     if (cursor === 0n || slot < first) return slotStart(first);
     if (slot > last) return slotEnd(last);
-    return hash === FROM_SLOT_START ? slotStart(slot) : this.#cursorKeys.get(cursor);
+    return hash === FROM_SLOT_START ? slotStart(slot) : this.#cursors.use(cursor);
   }
 
   /** The range of a page, and the cursor for the client. `stop` is null if the partition has no further key. */
@@ -287,10 +286,7 @@ export class Scanner {
     // Scans of all databases share the table, so a cursor must not stand for records that only this one has skipped.
     const end = afterRecord(stop.last);
     const next = cursorAfter(slot, stop.last);
-    this.#cursorKeys.delete(next);
-    this.#cursorKeys.set(next, end);
-    const [oldest] = this.#cursorKeys.keys();
-    if (oldest !== undefined && this.#cursorKeys.size > SCAN_CURSORS_MAX) this.#cursorKeys.delete(oldest);
+    this.#cursors.add(next, end);
     return { end, next };
   }
 }
