@@ -15,8 +15,8 @@
  * Invariants:
  * - A node accepts a write that adds data only while the total that it knows is within the bound. The true total may be
  *   greater by that write, by reports that are under way, and by partitions that have not been counted yet.
- * - The exception is a bound that was lowered, or has just come into force. Until the data fits, writes may add a part
- *   of what eviction has removed (data-usage.ts).
+ * - The exception is a large excess, as after the bound was lowered. Until the data fits, writes may add a part of what
+ *   eviction has removed (data-usage.ts).
  * - The bound is the greatest `max-data-size` among the connected nodes. Otherwise the first node to get a lower value
  *   would evict the whole difference from its own partitions. Until the nodes have agreed on their settings, those
  *   that have gone down since their last report count too. A node without a bound reports none, so
@@ -248,7 +248,7 @@ export class DataBound implements NodeDataLimit {
       return;
     }
     if (this.limitBytes === 0) this.#countWaitEndMs = this.#now() + COUNT_WAIT_MS;
-    this.#usage.update(limitBytes, this.#sizes);
+    this.#usage.update(limitBytes, this.#sizes.sum());
     this.#passBytes = this.#now() < this.#countWaitEndMs && this.#sizes.lacksCount() ? -1 : limitBytes;
     this.#wakeBytes = this.#usage.goalBytes;
   }

@@ -1,8 +1,9 @@
 /**
  * The size of the cluster's data as this node knows it, and the bound that is in force.
  *
- * A bound that is new or was lowered may be far below the data. Until the data fits, writes draw on a *credit*, which
- * grows by half of what eviction removes. So the excess shrinks while clients go on writing.
+ * The data may be far above the bound if that was lowered, or if a partition has just been counted. Until the data
+ * fits, writes draw on a *credit*, which grows by half of what eviction removes. So the excess shrinks while clients go
+ * on writing.
  */
 
 /** Keys are evicted above this share of the bound. */
@@ -16,7 +17,7 @@ export class DataUsage {
   /** 0 = there is no bound. */
   limitBytes = 0;
   totalBytes = 0;
-  /** The bytes that writes may still add above a lowered bound; null once the data has been within the bound. */
+  /** The bytes that writes may still add above the bound; null unless such an excess is being evicted. */
   #creditBytes: number | null = null;
   readonly #nodeCount: () => number;
 
@@ -43,14 +44,14 @@ export class DataUsage {
     this.#adjustCredit(bytes);
   }
 
-  /** Sets the bound, which is not 0, and computes the total anew. */
-  update(limitBytes: number, sizes: { sum(): number; areAllKnown(): boolean }): void {
-    if (this.limitBytes === 0 || limitBytes < this.limitBytes) this.#creditBytes ??= 0;
+  /** Sets the bound, which is not 0, and the total. */
+  update(limitBytes: number, bytes: number): void {
+    const isLowered = this.limitBytes === 0 || limitBytes < this.limitBytes;
     this.limitBytes = limitBytes;
-    const bytes = sizes.sum();
+    if (bytes <= limitBytes) this.#creditBytes = null;
+    else if (isLowered || bytes > limitBytes + this.stepBytes) this.#creditBytes ??= 0;
     // The other nodes may be the ones that evict.
     if (bytes < this.totalBytes) this.#adjustCredit(bytes - this.totalBytes);
-    if (this.#creditBytes !== null && bytes <= limitBytes && sizes.areAllKnown()) this.#creditBytes = null;
     this.totalBytes = bytes;
   }
 
