@@ -6,7 +6,7 @@ import { Leaderships, type LeadershipsHost } from '../../src/cluster/members/lea
 import { LinkDouble } from './link-double.ts';
 
 /** Node 2 leads. Node 1 is the preferred one, and has the log up to `match`. */
-function setUp(match: number, zones = '', pinned = []) {
+function setUp(match: number, zones = '', pinned = [], isThere = true) {
   let nowMs = 0;
   let lags = [];
   const handedTo: number[] = [];
@@ -20,11 +20,10 @@ function setUp(match: number, zones = '', pinned = []) {
         [
           { id: 1, match },
           { id: 3, match: 5_000 },
-        ].map((one) => ({ ...one, isThere: true, hasMemory: true })),
+        ].map((one) => ({ ...one, isThere: isThere || one.id === 3, hasMemory: true })),
       confState: { voters: [1, 2, 3] },
     },
     leadership: {
-      leaderState: { host: { graceUntilMs: 20_000 } },
       transfer: (node: number) => {
         handedTo.push(node);
         replica.role = 'follower';
@@ -41,6 +40,8 @@ function setUp(match: number, zones = '', pinned = []) {
     disks: { hasSpace: () => true },
     flow: { isBehind: () => false },
     lags: () => lags,
+    progress: { lastProgressMs: () => 15_000 },
+    settings: { values: { 'command-timeout': 5_000 } },
     health: { isSick: () => false },
     platform: { clock: { monotonicMs: () => nowMs }, timers: { after: (_ms, end) => end() } },
     topology: {
@@ -83,6 +84,12 @@ describe('leaderships', () => {
     const phase = 'receiving the log';
     assert.deepEqual(checkAt(20_000, [{ group: 1, node: 1, phase }]), []);
     assert.deepEqual(checkAt(24_000, [{ group: 2, node: 1, phase }]), [1]);
+  });
+
+  it('go to a node that answers at a shutdown', async () => {
+    const { leaderships, handedTo } = setUp(5_000, '', [], false);
+    await leaderships.handOver(1_000);
+    assert.deepEqual(handedTo, [3]);
   });
 
   it('go to the preferred zone at a shutdown only if its node has caught up', async () => {

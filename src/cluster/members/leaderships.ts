@@ -12,6 +12,7 @@ import type { Logger } from '../../base/log.ts';
 import { sleep } from '../../base/pause.ts';
 import type { Clock, Timers } from '../../base/platform.ts';
 import * as s from '../../base/schema.ts';
+import type { CurrentSettings } from '../../config/live.ts';
 import type { Replica } from '../../partition/replica/replica.ts';
 import { type FollowerProgress, hasCaughtUp } from '../../raft/progress.ts';
 import type { Discovery } from '../api.ts';
@@ -24,6 +25,7 @@ import type { DiskReports } from './health/disk-reports.ts';
 import type { FlowControl } from './health/flow-control.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Members } from './members.ts';
+import type { WorkProgress } from './work-progress.ts';
 import { firstByRank, type ZoneRank, zoneRanks } from '../leader-zones.ts';
 import { activeNodes } from '../metadata/placement.ts';
 
@@ -60,6 +62,8 @@ export interface LeadershipsHost {
   readonly disks: Pick<DiskReports, 'hasSpace' | 'own'>;
   readonly health: Pick<NodeHealth, 'state' | 'isSick' | 'sharesSickness'>;
   readonly flow: Pick<FlowControl, 'isBehind'>;
+  readonly progress: Pick<WorkProgress, 'lastProgressMs'>;
+  readonly settings: CurrentSettings;
   readonly lags: () => readonly ReplicaLag[];
   readonly colocation: Pick<Colocation, 'leaderFor'>;
   readonly discovery: Pick<Discovery, 'appointment'>;
@@ -184,7 +188,7 @@ export class Leaderships {
     const partitions = new Map(topology.partitions.map((partition) => [partition.id, partition]));
     for (const [group, replica] of replicas) {
       if (!replica.isServing || now < (this.#nextAttemptMs.get(group) ?? now)) continue;
-      if (this.#hasLongWork(replica, now)) continue;
+      if (this.#hasLongWork(group, now)) continue;
       const [to, whom] = this.#nextLeaderOf(replica, partitions.get(group));
       if (to === node) continue;
       const isAwaited = this.#isPinned(group) && !this.#nextAttemptMs.has(group);
@@ -197,9 +201,13 @@ export class Leaderships {
   }
 
   /** It would have to begin again. An operator waits only for a pause in it, because short bursts may never cease. */
-  #hasLongWork({ group, leadership }: Replica, nowMs: number): boolean {
-    const { graceUntilMs = 0, commandTimeoutMs = 0 } = leadership.leaderState?.host ?? {};
-    return graceUntilMs - (this.#isPinned(group) ? Math.max(0, commandTimeoutMs - MOVE_GAP_MS) : 0) > nowMs;
+  #hasLongWork(group: GroupId, nowMs: number): boolean {
+    const { progress, settings } = this.#host;
+    const pauseMs = Math.min(
+      settings.values['command-timeout'],
+      this.#isPinned(group) ? MOVE_GAP_MS : Number.POSITIVE_INFINITY,
+    );
+    return nowMs < progress.lastProgressMs(group) + pauseMs;
   }
 
   /** The groups of the metadata and of the ephemeral keys are not partitions, and follow only the zones. */
@@ -265,10 +273,7 @@ export class Leaderships {
       if (led.length === 0 || this.#nowMs() >= deadline || this.#connectedSinceMs.size === 0) return;
       for (const replica of led) {
         if (!replica.isServing) continue;
-        const target = replica.core
-          .followers()
-          .filter(({ id }) => this.#connectedSinceMs.has(id) && replica.core.confState.voters.includes(id))
-          .sort(this.#bestFirst(replica.commitIndex))[0];
+        const [target] = this.#successorsOf(replica);
         if (target === undefined) continue;
         handedOverIn.set(replica.group, replica.term);
         replica.leadership.transfer(target.id);

@@ -31,7 +31,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   const { platform, log, topology, settings } = options;
   const { node, bootEpoch } = options.identity;
   const { values } = settings;
-  const { engine, routes, transport, messenger, sharedSettings, takeContended } = inputs;
+  const { engine, routes, transport, messenger, progress, sharedSettings, takeContended } = inputs;
   const { replicas, durable } = engine;
   const host = { node, platform, clock: platform.clock, log, settings, topology, messenger };
   const disks = new DiskReports(options.space, messenger);
@@ -61,7 +61,7 @@ export function createStatusComponents(options: ClusterNodeOptions, inputs: Stat
   const discovery = new NodeDiscovery(messenger, node, (other) => transport.silenceMs(other));
   const leaderZones = (): string => (inputs.version.has('leaderZones') ? settings.values['leader-zones'] : '');
   const preferences = { leaderZones, colocation, discovery, flow, members: inputs.members, lags: inputs.lags };
-  const leaderships = new Leaderships({ ...host, replicas, disks, health, ...preferences });
+  const leaderships = new Leaderships({ ...host, replicas, disks, health, progress, ...preferences });
   settings.onChange('leader-zones', () => leaderships.preferenceChanged());
   return {
     disks,
