@@ -78,6 +78,8 @@ export interface PubSub {
   /** Registers the subscribers of this node. */
   attach(subscribers: Subscribers): void;
   publish(publication: Publication, publisher: Publisher): void;
+  /** For the messages of a committed transaction, which cannot be refused. */
+  publishAll(publications: readonly Publication[]): void;
   /**
    * The subscribers of this node may hear the events that these bits name (commands/framework/key-events.ts), whichever
    * node makes the change. Resolves when all connected nodes know that.

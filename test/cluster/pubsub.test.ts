@@ -162,6 +162,19 @@ describe('a message', () => {
     assert.deepEqual(fourth, [3]);
   });
 
+  it('does not wait again for a node that answers, but stays behind', async () => {
+    const world = new World();
+    const { link } = world.node(1);
+    for (let second = 0; second < 12; second++) {
+      const replies = world.publish(1, 'm');
+      world.deliver(2);
+      assert.deepEqual(replies, second < 2 ? [] : [2]);
+      if (second >= 3) world.node(2).link.receive(1, link.sent.shift());
+      world.deliver(2);
+      await world.time.pass(1_000);
+    }
+  });
+
   it('does not wait for a node whose version does not answer', () => {
     const world = new World();
     // On the new link, node 2 does not announce that it answers.

@@ -7,7 +7,7 @@
  * never repeated: nodes that are not connected miss it, as in Redis.
  *
  * PUBLISH waits for the answers, but for none longer than ANSWER_MS. A node that was late is not waited for until it
- * answers again, so a frozen node delays each publisher once.
+ * has consumed its outstanding messages within that time, so a frozen or slow node delays each publisher once.
  *
  * Bound: if a node consumes its messages too slowly and more than UNTAKEN_BYTES_MAX are outstanding, PUBLISH is
  * refused. Messages of transactions and scripts cannot be refused after the commit; they may take up twice as much,
@@ -91,6 +91,8 @@ interface Peer {
   /** False before the node's first answer, and after a late one: publishers do not wait for it then. */
   isAnswering: boolean;
   untakenBytes: number;
+  /** It counts as answering again if it consumes these bytes by this monotonic time. */
+  goal: { bytes: number; readonly byMs: number };
 }
 
 export class MessageBus implements PubSub {
@@ -112,13 +114,13 @@ export class MessageBus implements PubSub {
     this.#host = host;
     const { messenger, eventDemand, node: self } = host;
     this.#calls = new PeerCalls(messenger, TAKEN, (from, { bytes }) => this.#taken(from, bytes));
-    messenger.onPayload(PUBLICATION, (from, payload, isOwned) => this.received(from, payload, isOwned));
+    messenger.onPayload(PUBLICATION, (from, payload, isOwned) => this.#received(from, payload, isOwned));
     messenger.on(EVENT_DEMAND, (from, { id, bits }) => {
       eventDemand.told(from, bits);
       messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
     });
     messenger.onLinkUp((node) => {
-      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0 }];
+      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0, goal: { bytes: 0, byMs: 0 } }];
       messenger.send(node, TAKEN, { id: 0, receivers: 0, bytes: 0 });
       messenger.send(node, EVENT_DEMAND, { id: 0, bits: eventDemand.bitsOf(self) });
     });
@@ -271,7 +273,7 @@ export class MessageBus implements PubSub {
   }
 
   /** The payload is valid during the call only, unless `isOwned`. */
-  received(from: NodeId, payload: Buffer, isOwned: boolean): void {
+  #received(from: NodeId, payload: Buffer, isOwned: boolean): void {
     const { id, publication } = s.decode(PUBLICATION.schema, isOwned ? payload : Buffer.from(payload));
     this.#host.messenger.send(from, TAKEN, { id, receivers: this.#deliver(publication), bytes: sizeOf(publication) });
   }
@@ -279,11 +281,15 @@ export class MessageBus implements PubSub {
   #taken(from: NodeId, bytes: number): void {
     const peer = this.#peerOf(from);
     if (peer === undefined) return;
-    peer.isAnswering = true;
     peer.untakenBytes = Math.max(0, peer.untakenBytes - bytes);
+    if (peer.isAnswering) return;
+    const nowMs = this.#host.messenger.platform.clock.monotonicMs();
+    if (nowMs < peer.goal.byMs) peer.goal.bytes -= bytes;
+    else peer.goal = { bytes: peer.untakenBytes, byMs: nowMs + ANSWER_MS };
+    peer.isAnswering = peer.goal.bytes <= 0;
   }
 
-  /** Publishers do not wait for this node until it answers. */
+  /** Publishers do not wait for this node until it keeps up. */
   #giveUp(node: NodeId): void {
     const peer = this.#peerOf(node);
     if (peer !== undefined) peer.isAnswering = false;

@@ -1,10 +1,10 @@
 /**
- * PUBLISH at the node of the publisher. It begins when the session's earlier data commands are answered, so that whoever gets the message sees
- * their changes; further PUBLISH of a pipeline do not wait for each other.
+ * PUBLISH at the node of the publisher. It begins when the session's earlier data commands are answered, so that
+ * whoever gets the message sees their changes; further PUBLISH of a pipeline do not wait for each other.
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
-import type { Reply } from '../../resp/reply.ts';
+import { ErrorReply, type Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { ClusterSlot, type SlotSession } from '../session/pending.ts';
@@ -36,8 +36,11 @@ export function publish(
   const { openTransaction } = session;
   if (openTransaction !== null) return openTransaction.publish(publication) ?? subscribers.countFor(publication);
   if (session.isInExec) {
-    return new Promise((complete) => {
-      cluster.pubsub.publish(publication, { complete });
+    return new Promise<Reply>((complete) => cluster.pubsub.publish(publication, { complete })).then((reply) => {
+      if (!(reply instanceof ErrorReply)) return reply;
+      // The transaction has committed, so a slow node must not keep its message from the others.
+      cluster.pubsub.publishAll([publication]);
+      return subscribers.countFor(publication);
     });
   }
   const work = new PublishWork(session, mustExist(session.lastEntry, 'PUBLISH is the command being run'), argv);
