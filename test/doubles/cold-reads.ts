@@ -5,7 +5,7 @@ export function watchColdReads(device, store, wait = () => Promise.resolve()) {
   const getSync = store.getSync.bind(store);
   device.hasSlowReads = true;
   store.mayHave = () => true;
-  store.prefetch = (key) => wait().then(() => cached.add(key.join()));
+  store.prefetch = (keys) => Promise.all(keys.map((key) => wait().then(() => cached.add(key.join()))));
   store.getSync = (key) => {
     if (!cached.has(key.join())) counts.blockingCount++;
     return getSync(key);

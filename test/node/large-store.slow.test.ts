@@ -90,11 +90,19 @@ describe('a store that exceeds its cache', () => {
     await grow();
     store.getSync = () => assert.fail('a read blocks');
     let endedCount = 0;
-    const reads = values.map((_, i) => store.prefetch(keyOf(i)).then(() => endedCount++));
+    const reads = values.map((_, i) => store.prefetch([keyOf(i)]).then(() => endedCount++));
     await Promise.race(reads);
     assert.ok(endedCount < values.length);
     await store.close();
-    await Promise.all([...reads, store.prefetch(ABSENT[0])]);
+    await Promise.all([...reads, store.prefetch(ABSENT)]);
+  });
+
+  it('reads a single key before the earlier bulk reads have ended', async () => {
+    await grow();
+    const ended = [];
+    const calls = [ABSENT, ABSENT, ABSENT, ABSENT].map((keys) => [...keys, ...keys, ...keys]);
+    await Promise.all([...calls, [keyOf(0)]].map((keys) => store.prefetch(keys).then(() => ended.push(keys.length))));
+    assert.deepEqual(ended, [1, 300, 300, 300, 300]);
   });
 
   it('starts further reader threads one at a time, and only while reads wait', async () => {
@@ -104,9 +112,9 @@ describe('a store that exceeds its cache', () => {
     const readers = new ReaderThreads({ script: READER, directory, threadCountMax: 3, log: silentLogger });
     try {
       while (!readers.isReady) await setImmediate();
-      await readers.prefetch(keyOf(0));
+      await readers.prefetch([keyOf(0)]);
       const counts = [workers.length];
-      const burst = () => Promise.all(Array.from({ length: 200 }, (_, i) => readers.prefetch(keyOf(i))));
+      const burst = () => Promise.all(Array.from({ length: 200 }, (_, i) => readers.prefetch([keyOf(i)])));
       const first = burst();
       await setImmediate();
       counts.push(workers.length);

@@ -150,7 +150,7 @@ describe('a cold key', () => {
   });
 
   it('is read without a prefetch if its request would otherwise time out', async () => {
-    store.prefetch = async () => (leader.nowMs += (2 * leader.commandTimeoutMs) / MANY.length);
+    store.prefetch = async (keys) => (leader.nowMs += (keys.length * 2 * leader.commandTimeoutMs) / MANY.length);
     let answeredMs;
     leader.onAnswer = () => (answeredMs = leader.nowMs);
     const { deadlineMs } = leader.submit('it', ['EXISTS', ...MANY, 'a']);

@@ -171,8 +171,8 @@ class LevelStore implements KeyValueStore {
     }
   }
 
-  prefetch(key: Uint8Array): Promise<void> {
-    return this.#readers?.prefetch(key) ?? Promise.resolve();
+  prefetch(keys: readonly Uint8Array[]): Promise<void> {
+    return this.#readers?.prefetch(keys) ?? Promise.resolve();
   }
 
   mayHave(key: Uint8Array): boolean {

@@ -11,8 +11,8 @@
 export interface KeyValueStore {
   /** The value, in bytes that belong to the caller; undefined if absent. Throws StoredDamage if it cannot be read. */
   getSync(key: Uint8Array): Uint8Array | undefined;
-  /** Brings the key into a cache without blocking the thread. It never rejects, even if the store is closed. */
-  prefetch(key: Uint8Array): Promise<void>;
+  /** Brings the keys into a cache without blocking the thread. It never rejects, even if the store is closed. */
+  prefetch(keys: readonly Uint8Array[]): Promise<void>;
   /** False only if the key is absent. It never waits for the disk. */
   mayHave(key: Uint8Array): boolean;
   /** True if `getSync` is so likely to wait for the disk that `prefetch` is worth its cost. */

@@ -12,7 +12,7 @@ import type { KeyValueStore } from './key-value-store.ts';
 
 /** How many records a walk over many should prefetch at once. */
 export const PREFETCH_COUNT = 256;
-/** The reads of one call that are in flight, so that other keys do not queue behind all those of a scan. */
+/** The reads of one call that are in flight. Another caller of one of these keys waits for all of them. */
 const IN_FLIGHT_MAX = 128;
 /** At least this many records, and at most twice as many, are believed to be cached. */
 const GENERATION_COUNT = 8_192;
@@ -63,7 +63,7 @@ export class Prefetcher {
   async #read(chunk: readonly (readonly [id: number, key: Uint8Array])[], before: Promise<void> | null): Promise<void> {
     if (before !== null) await before;
     this.inFlightCount += chunk.length;
-    await Promise.all(chunk.map(([, key]) => this.#store.prefetch(key)));
+    await this.#store.prefetch(chunk.map(([, key]) => key));
     this.inFlightCount -= chunk.length;
     if (this.#recent.size >= GENERATION_COUNT) [this.#older, this.#recent] = [this.#recent, new Set()];
     for (const [id] of chunk) {

@@ -31,7 +31,7 @@ export class StoreView implements DataSnapshot {
     assert(!this.#isReleased, 'a released snapshot cannot be read');
     if (!this.#store.hasSlowReads) return this.#inner.get(stored);
     this.#userCount++;
-    const prefetching = this.#inner.seeks === true ? this.#prefetchAt(stored) : this.#store.prefetch(stored);
+    const prefetching = this.#inner.seeks === true ? this.#prefetchAt(stored) : this.#store.prefetch([stored]);
     return prefetching.then(() => this.#inner.get(stored)).finally(() => this.#leave());
   }
 

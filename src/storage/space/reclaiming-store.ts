@@ -50,8 +50,8 @@ export class ReclaimingStore implements KeyValueStore {
     return this.#store.getSync(key);
   }
 
-  prefetch(key: Uint8Array): Promise<void> {
-    return this.#store.prefetch(key);
+  prefetch(keys: readonly Uint8Array[]): Promise<void> {
+    return this.#store.prefetch(keys);
   }
 
   mayHave(key: Uint8Array): boolean {
@@ -170,7 +170,7 @@ class CountingBatch implements StoreBatch {
     this.#compactor.written(this.#putBytes);
     const cold = store.hasSlowReads ? [...this.#ofKeys.sampled, ...this.#ofOthers.sampled] : [];
     if (cold.length === 0) write();
-    else void Promise.all(cold.map((key) => store.prefetch(key))).then(write);
+    else void store.prefetch(cold).then(write);
   }
 }
 

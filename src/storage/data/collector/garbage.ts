@@ -273,7 +273,7 @@ export class Garbage implements SupersededVersions {
   /** Undefined if the tombstone is gone. */
   async #readUnderTombstone({ key, timestamp }: Tombstone): Promise<OlderVersions | undefined> {
     const versionKey = encodeVersionKey(key, timestamp);
-    if (this.#store.hasSlowReads) await this.#store.prefetch(versionKey);
+    if (this.#store.hasSlowReads) await this.#store.prefetch([versionKey]);
     const sealed = this.#store.getSync(versionKey);
     if (sealed === undefined || openVersion(key, sealed) !== undefined) return undefined;
     return this.#readOlder(key, timestamp);

@@ -219,8 +219,7 @@ export class Trims {
       const due = this.#dueMarks(history.floor);
       if (due.length === 0) return;
       for (const { key } of due) this.#marks.delete(latin1Of(key));
-      if (this.#store.hasSlowReads)
-        await Promise.all(due.map(({ key }) => this.#store.prefetch(encodeHistoryStartKey(key))));
+      if (this.#store.hasSlowReads) await this.#store.prefetch(due.map(({ key }) => encodeHistoryStartKey(key)));
       const batch = this.#store.batch();
       let count = 0;
       for (const mark of due) {
