@@ -376,6 +376,11 @@ export class DiskReads implements JobHolder {
     throw new KahunaError('DATA_DAMAGED', `the elements of a ${type} that has ${count} are incomplete`);
   }
 
+  /** The job is blocked, perhaps for ever, and must not keep its values in memory. */
+  unpin(job: Job): void {
+    this.#pins.release(job);
+  }
+
   /** The job is done: releases its data. */
   finish(job: Job): void {
     this.#pins.release(job);

@@ -244,6 +244,7 @@ export class LeaderState implements EvaluationContext {
   #tidy(appliedIndex: LogIndex): void {
     const { budget, keyspaceStats } = this.host;
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
+    if (!this.isOpen) this.view.residents.busy.shrink(appliedIndex);
     if (budget.isExceeded)
       keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
     this.expiries.heap.compact(this.residentKeys);

@@ -329,6 +329,7 @@ export class RequestRunner {
     const { evaluator, waits, diskReads, waitTable } = this.#parts;
     if (need.kind === 'change') {
       job.waits++;
+      diskReads.unpin(job);
       job.remembered = evaluator.view.remembered;
       waits.awaitChange(job, need);
     } else if (need.kind === 'release') waits.awaitRelease(job, need);

@@ -125,6 +125,8 @@ export class LargeCollection implements CollectionHead {
   readonly samples: (readonly OrderRange[])[] = [];
   /** For each read of elements that is under way, the log index that the store had applied when it began. */
   readonly readIndexes: LogIndex[] = [];
+  /** Receives the name of each element that is set or removed. */
+  changedNames: Set<string> | null = null;
   readonly #table: ElementTable | SortedTable;
   /** Elements that are absent, whatever the store says; null if there is none, and while all are in memory. */
   #absent: Set<string> | null = null;
@@ -377,6 +379,7 @@ export class LargeCollection implements CollectionHead {
   set(name: string, payload: string | undefined): string | undefined {
     const before = this.find(name);
     assert(before !== null, 'an element is changed unseen');
+    this.changedNames?.add(name);
     const change = sizeOf(name, payload) - sizeOf(name, before);
     this.bytes += change;
     this.#heldBytes += change;

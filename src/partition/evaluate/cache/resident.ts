@@ -8,17 +8,20 @@
  * Invariants:
  * - A key whose last change is not yet in LevelDB is here, even if it was deleted (`value` undefined), because LevelDB
  *   still has the previous state.
- * - Only clean keys (changedIndex ≤ the index applied to LevelDB) are unloaded, so unloading never loses data.
+ * - Only clean keys (changedIndex ≤ the index applied to LevelDB) are unloaded, so unloading never loses data. A
+ *   large collection that never is clean loses its clean elements instead (busy-collections.ts).
  * - Between evaluations, each key is charged what its value holds in memory. The exception is a pinned key, whose
  *   elements are charged when their load ends.
  */
 import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
+import { LargeCollection } from '../../../values/collections/large.ts';
 import { hasPackedForm, residentBytes } from '../../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { KeyLocks } from '../../records/key-locks.ts';
 import { APPLY_EARLY_BYTES, UNLOAD_STEPS } from '../../limits.ts';
 import type { Part } from './bucket-range.ts';
+import { BusyCollections } from './busy-collections.ts';
 import { NamespaceKeys } from './namespace-keys.ts';
 import { ResidentKey } from './resident-key.ts';
 import { RunningReads } from './running-reads.ts';
@@ -75,6 +78,7 @@ export class MemoryBudget {
 
 export class ResidentTable {
   readonly tombstones: Tombstones;
+  readonly busy = new BusyCollections(this);
   /** Called for each key that leaves memory although it exists. */
   onUnloaded: (resident: ResidentKey) => void = () => undefined;
   readonly #namespaces: NamespaceKeys[] = [];
@@ -255,7 +259,8 @@ export class ResidentTable {
     for (let step = 0; step < steps && this.#budget.isExceeded; step++) {
       const resident = this.#advanceHand();
       if (resident === null) break;
-      if (resident.changedIndex > appliedIndex || resident.pinCount > 0) continue;
+      const isDirty = resident.changedIndex > appliedIndex;
+      if (isDirty ? !(resident.value instanceof LargeCollection) : resident.pinCount > 0) continue;
       // tombstones.ts limits their number.
       if (resident.value === undefined && resident.version > this.#forgottenVersion) continue;
       if (resident.isReferenced) {
@@ -263,9 +268,11 @@ export class ResidentTable {
         this.writeBack(resident);
         continue;
       }
-      if (hasFieldExpired(resident.dueAtMs, nowMs)) continue;
-      this.drop(resident);
-      dropped++;
+      if (isDirty) this.busy.add(resident);
+      else if (!hasFieldExpired(resident.dueAtMs, nowMs)) {
+        this.drop(resident);
+        dropped++;
+      }
     }
     return dropped;
   }
