@@ -17,6 +17,7 @@ import { FRAME_HEADER_BYTES, FrameReader, LINK_KINDS, malformed, MESSAGE_HEADER_
 import { type Hello, type Identity, NONCE_BYTES, type Purpose, PURPOSES } from './handshake.ts';
 import {
   CLOSE_GRACE_MS,
+  CONGESTED_WHOLE_BYTES_MAX,
   FRAME_BYTES_FULL,
   FRAME_BYTES_MAX,
   HANDSHAKE_BYTES_MAX,
@@ -164,7 +165,7 @@ export class Channel {
     const writer = this.#writer;
     const bytes = writer.length - this.#messageStart - 4;
     const outgoing = this.#outgoing;
-    if (outgoing !== null && (bytes > WHOLE_BYTES_MAX || writer.referredBytes > 0 || outgoing.isBusy(this.#stream))) {
+    if (outgoing !== null && (writer.referredBytes > 0 || this.#mustQueue(outgoing, bytes))) {
       const start = this.#messageStart - 1;
       const kind = writer.finish()[start] ?? 0;
       outgoing.add(this.#stream, kind, writer.take(this.#messageStart + 4));
@@ -173,6 +174,12 @@ export class Channel {
     }
     writer.patchU32(this.#messageStart, bytes);
     if (writer.length > FRAME_BYTES_FULL) this.#sendFrame();
+  }
+
+  #mustQueue(outgoing: Outgoing, bytes: number): boolean {
+    if (bytes > WHOLE_BYTES_MAX || outgoing.isBusy(this.#stream)) return true;
+    if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0) return false;
+    return outgoing.isStalled || this.bufferedBytes >= PIECE_BYTES;
   }
 
   get hasMessages(): boolean {

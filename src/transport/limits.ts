@@ -8,6 +8,8 @@ export const MESSAGE_BYTES_MAX = 1152 * 1024 * 1024;
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 64 * 1024;
 /** Longest message of a link that is sent in one piece, in bytes. */
 export const WHOLE_BYTES_MAX = 64 * 1024;
+/** The same for a message of a stream while the link is congested, so that heartbeats and locks overtake bulk replies. */
+export const CONGESTED_WHOLE_BYTES_MAX = 4 * 1024;
 /**
  * Longest piece of longer ones, in bytes: about 1 ms on a fast network. (Half of it costs a leader 10 % more time for a
  * long value.)
@@ -28,8 +30,8 @@ export const WINDOW_BYTES_FIRST = 1024 * 1024;
 export const WINDOW_BYTES_MIN = 256 * 1024;
 export const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
 /**
- * If a piece is confirmed within the first time, the window grows; if it takes longer than the second, the window
- * shrinks. In ms.
+ * If a piece is queued on its way for less than the first time, the window grows; if for longer than the second, the
+ * window shrinks. In ms.
  */
 export const PIECE_DELAY_SHORT_MS = 50;
 export const PIECE_DELAY_LONG_MS = 150;

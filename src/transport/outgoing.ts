@@ -4,8 +4,7 @@
  * Messages are interleaved, piece by piece. Messages of one *stream* keep their order, and a short one that must follow
  * a long one waits here; all others may overtake. The number of bytes that are sent but not confirmed is limited by a
  * window. So a slow receiver costs no memory here, and a heartbeat never waits for more than one window. The window
- * depends on the time until a piece is confirmed: it grows while that is short, and shrinks when pieces queue up on the
- * way.
+ * depends on the time that pieces queue up on the way: the time until one is confirmed, minus the shortest such time.
  */
 import type { Clock } from '../base/platform.ts';
 import {
@@ -42,8 +41,13 @@ export class Outgoing {
   #sentBytes = 0;
   #takenBytes = 0;
   #window = WINDOW_BYTES_FIRST;
-  /** A piece whose delay is measured: the byte count that confirms it, and the time at which it was sent. */
-  #probe: { readonly bytes: number; readonly atMs: number } | null = null;
+  /** The unconfirmed pieces: the byte count that confirms each, and the time at which it was sent. */
+  readonly #inFlight: { readonly bytes: number; readonly atMs: number }[] = [];
+  #roundTripMs = Number.POSITIVE_INFINITY;
+  /** The window changes next when this many bytes are confirmed, because only they show the effect of its last change. */
+  #reviewAtBytes = WINDOW_BYTES_FIRST;
+  /** The window has held pieces back since then. Otherwise nothing shows that the link could carry more. */
+  #wasFull = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -51,6 +55,11 @@ export class Outgoing {
 
   get isEmpty(): boolean {
     return this.#streams.length === 0;
+  }
+
+  /** Pieces wait for the window. */
+  get isStalled(): boolean {
+    return !this.isEmpty && this.#sentBytes - this.#takenBytes >= this.#window;
   }
 
   /** A message of this stream is not sent completely: later ones of the stream must wait. */
@@ -73,7 +82,10 @@ export class Outgoing {
 
   /** The next piece, with `before` free bytes in front of it; null if there is none, or if the window is full. */
   next(before: number): Piece | null {
-    if (this.#sentBytes - this.#takenBytes >= this.#window) return null;
+    if (this.isStalled) {
+      this.#wasFull = true;
+      return null;
+    }
     for (let tries = this.#streams.length; tries > 0; tries--) {
       const stream = this.#streams.shift() as OrderedStream;
       if (stream.message === null && this.#openCount >= OPEN_MESSAGES_MAX) {
@@ -83,7 +95,7 @@ export class Outgoing {
       const message = stream.message ?? this.#open(stream);
       const piece = message.takePiece(before);
       this.#sentBytes += piece.count;
-      this.#probe ??= { bytes: this.#sentBytes, atMs: this.#clock.monotonicMs() };
+      this.#inFlight.push({ bytes: this.#sentBytes, atMs: this.#clock.monotonicMs() });
       this.#rest(stream, message);
       return piece;
     }
@@ -119,10 +131,19 @@ export class Outgoing {
       );
     }
     this.#takenBytes = bytes;
-    if (this.#probe === null || this.#probe.bytes > bytes) return;
-    const delayMs = this.#clock.monotonicMs() - this.#probe.atMs;
-    this.#probe = null;
-    if (delayMs < PIECE_DELAY_SHORT_MS) this.#window = Math.min(WINDOW_BYTES_MAX, this.#window * 2);
-    else if (delayMs > PIECE_DELAY_LONG_MS) this.#window = Math.max(WINDOW_BYTES_MIN, this.#window / 2);
+    // The last of these pieces has caused the confirmation. The others may have arrived long before.
+    const last = this.#inFlight.splice(0, this.#inFlight.findLastIndex((piece) => piece.bytes <= bytes) + 1).at(-1);
+    if (last === undefined) return;
+    const delayMs = this.#clock.monotonicMs() - last.atMs;
+    this.#roundTripMs = Math.min(this.#roundTripMs, delayMs);
+    if (bytes >= this.#reviewAtBytes) this.#review(delayMs - this.#roundTripMs);
+  }
+
+  #review(queuedMs: number): void {
+    if (queuedMs > PIECE_DELAY_LONG_MS) this.#window = Math.max(WINDOW_BYTES_MIN, this.#window / 2);
+    else if (queuedMs < PIECE_DELAY_SHORT_MS && this.#wasFull)
+      this.#window = Math.min(WINDOW_BYTES_MAX, this.#window * 2);
+    this.#wasFull = false;
+    this.#reviewAtBytes = Math.max(this.#sentBytes + 1, this.#takenBytes + this.#window);
   }
 }

@@ -3,7 +3,13 @@ import { strict as assert } from 'node:assert';
 import * as fc from 'fast-check';
 import { crc32 } from '../../src/base/checksum.ts';
 import { KahunaError } from '../../src/base/errors.ts';
-import { MESSAGE_BYTES_MAX, OPEN_MESSAGES_MAX, PIECE_BYTES, WINDOW_BYTES_FIRST } from '../../src/transport/limits.ts';
+import {
+  MESSAGE_BYTES_MAX,
+  OPEN_MESSAGES_MAX,
+  PIECE_BYTES,
+  TAKEN_BYTES_STEP,
+  WINDOW_BYTES_FIRST,
+} from '../../src/transport/limits.ts';
 import { Outgoing } from '../../src/transport/outgoing.ts';
 import { OutgoingMessage, type Piece, PieceReader } from '../../src/transport/pieces.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
@@ -163,6 +169,35 @@ describe('long messages of a link', () => {
     assert.ok(outgoing.isEmpty && !outgoing.isBusy(7));
   });
 
+  /** After a few lone messages, sends for five seconds. Returns the share of the bandwidth, and the last queuing time. */
+  function carry(roundTripMs: number, bytesPerMs: number): { share: number; queuedMs: number } {
+    let [nowMs, freeMs, sent, told] = [0, 0, 0, 0];
+    const outgoing = new Outgoing({ monotonicMs: () => nowMs } as never);
+    const confirmations: { bytes: number; atMs: number }[] = [];
+    const value = [Buffer.alloc(70_000)];
+    for (; nowMs < 10_000; nowMs++) {
+      while (confirmations[0]?.atMs <= nowMs) outgoing.taken(confirmations.shift().bytes);
+      for (let piece; ; sent += piece.count) {
+        if (outgoing.isEmpty && nowMs >= 5_000) outgoing.add(1, KIND, value);
+        if ((piece = outgoing.next(0)) === null) break;
+        freeMs = Math.max(freeMs, nowMs) + piece.count / bytesPerMs;
+        if (sent + piece.count - told >= TAKEN_BYTES_STEP)
+          confirmations.push({ bytes: (told = sent + piece.count), atMs: freeMs + roundTripMs });
+      }
+      if (nowMs < 5_000 && nowMs % 200 === 0) outgoing.add(1, KIND, value);
+    }
+    return { share: (sent - 25 * 70_000) / 5_000 / bytesPerMs, queuedMs: freeMs - nowMs };
+  }
+
+  for (const roundTripMs of [1, 70, 150]) {
+    it(`fill a link with a round trip of ${roundTripMs} ms, and queue up only briefly`, () => {
+      for (const bytesPerMs of [1_000, 12_000, 40_000]) {
+        const { share, queuedMs } = carry(roundTripMs, bytesPerMs);
+        assert.ok(share > 0.9 && queuedMs < 300, `${share} of ${bytesPerMs} bytes per ms, queued for ${queuedMs} ms`);
+      }
+    });
+  }
+
   it('wait for the other side once a window is under way', () => {
     const time = new VirtualTime();
     const outgoing = new Outgoing(time);
@@ -170,7 +205,9 @@ describe('long messages of a link', () => {
     const window = WINDOW_BYTES_FIRST / PIECE_BYTES;
     assert.equal(leave(outgoing).length, window);
     outgoing.taken(PIECE_BYTES);
-    assert.ok(leave(outgoing).length > 1, 'what is confirmed soon opens the window further');
+    assert.equal(leave(outgoing).length, 1);
+    outgoing.taken(WINDOW_BYTES_FIRST);
+    assert.ok(leave(outgoing).length > window, 'what is confirmed soon opens the window further');
     assert.throws(() => {
       outgoing.taken(0);
     }, KahunaError);

@@ -239,6 +239,18 @@ describe('transport', () => {
     assert.deepEqual(b.taken(), [`1: ${long}`, '1: behind']);
   });
 
+  it('lets short messages overtake many replies of some kilobytes on a slow link', async () => {
+    const [world, a, b] = await pair(new World(4_096));
+    for (let stream = 1; stream <= 200; stream++) assert.ok(a.send(2, 'x'.repeat(50_000), stream));
+    a.transport.flush();
+    await world.time.pass(300);
+    assert.ok(a.send(2, 'heartbeat'));
+    a.transport.flush();
+    await world.time.pass(200);
+    assert.ok(b.events.includes('1: heartbeat'));
+    await world.time.until(() => b.events.length === 201);
+  });
+
   it('tells both sides that a long message progresses, for deadlines to wait', async () => {
     const [world, a, b] = await pair(new World(4_096));
     const sides = [
