@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import type { SettingValues } from '../../src/config/settings.ts';
 import type { RunningNode } from '../../src/node/compose.ts';
+import { LEFT, RIGHT, Scene, THREE } from './scene.ts';
 import { SmallCluster } from './small-cluster.ts';
 
 const SEGMENT_BYTES = 64 * 1024;
@@ -58,4 +59,34 @@ describe('the log of a node on the disk', () => {
       assert.deepEqual(world.failures, []);
     });
   }
+
+  it('does not grow while a follower cannot learn whether its last entry of another partition is committed', async () => {
+    const scene = await Scene.start({ members: THREE, values: VALUES });
+    const { cluster: world } = scene;
+    await world.time.pass(10_000);
+    await scene.lead('n1', 1);
+    await scene.lead('n3', 2);
+    const replica = () =>
+      scene.nodes
+        .get('n2')
+        .cluster.replicaStatus()
+        .find(({ group }) => group === 1);
+    const { lastIndex } = replica();
+    scene.client.send('SET', LEFT, 'v');
+    await world.time.until(() => replica().lastIndex > lastIndex);
+    world.network.cut('n1', 'n2');
+    world.network.cut('n2', 'n1');
+    const client = await world.client('n3');
+    for (let i = 0; i < 400; i++) {
+      await client.call('SET', RIGHT, 'x'.repeat(8 * 1024));
+      await world.time.pass(200);
+    }
+    assert.ok(replica().appliedIndex < replica().lastIndex);
+    const [, stuck, other] = segments(world);
+    assert.ok(stuck <= other + 8, `${stuck} files, and ${other} at another node`);
+    await scene.stop('n2');
+    await scene.start('n2');
+    assert.equal(replica().lastIndex, lastIndex + 1);
+    await scene.close();
+  });
 });

@@ -4,7 +4,8 @@
  *
  * All groups of a node write to the same files, and a file is deleted when no group needs an entry in it. A group with
  * few writes would therefore keep all files since its oldest entry. So entries that only followers may need stay in
- * memory, but not for ever on disk: after a restart, a follower that lacks them gets a snapshot.
+ * memory, but not for ever on disk: after a restart, a follower that lacks them gets a snapshot. Entries that cannot be
+ * applied, as while their leader is out of reach, are written again to the newest file.
  *
  * A follower that is receiving a snapshot needs the entries that are written meanwhile. If they were dropped, it would
  * need another snapshot, again and again while clients write. So entries that a connected follower lacks are kept
@@ -23,6 +24,7 @@ import type { RaftCore } from '../../raft/core.ts';
 import type { FollowerProgress } from '../../raft/progress.ts';
 import { ENTRY_TYPES, type Entry } from '../../raft/types.ts';
 import type { LogCheckpoint, RaftLog } from '../../storage/log/types.ts';
+import type { DiskSpace } from '../../storage/space/disk-space.ts';
 import { LOG_BYTES_MAX, UNCOUNTED_ENTRY_BYTES } from '../limits.ts';
 import type { PartitionTime } from '../partition-time.ts';
 import { type AnswerGeneration, joinRuns, NO_ANSWERS } from '../records/carried-answers.ts';
@@ -45,6 +47,8 @@ const CATCH_UP_MEMORIES = 3;
  * least.
  */
 const SHED_EXCESS_BYTES_MIN = 4 * 1024 * 1024;
+/** Entries that were just written again may keep two files, and must not be written once more at once. */
+const REWRITTEN_AFTER_SEGMENTS = 3;
 /** Resolution of the timeline. The request window exceeds the longest deadline by more than this. */
 const TIMELINE_STEP_MS = 250;
 
@@ -63,7 +67,7 @@ export interface LogWindowHost {
   /** See ReplicaOptions. */
   readonly logMemoryBytes: number;
   readonly logFileBytes: number;
-  readonly space?: { readonly isTight: boolean } | undefined;
+  readonly space?: Pick<DiskSpace, 'isTight' | 'sizes'> | undefined;
 }
 
 /** Memory that an entry takes in the log. */
@@ -299,7 +303,7 @@ export class LogWindow {
     // The log on disk is truncated from the front. While shed entries are recent, so are all entries in memory.
     const hasDroppedOld = this.#shed.isEmpty && this.#dropOld();
     this.#maybeShed();
-    return hasDroppedShed || hasDroppedOld;
+    return this.#rewriteUnapplied() || hasDroppedShed || hasDroppedOld;
   }
 
   /**
@@ -320,6 +324,22 @@ export class LogWindow {
     const dropped = { index: keepsFiles ? upTo : last, term: core.termAt(keepsFiles ? upTo : last) };
     if (last > 0) this.#dropFromMemory(last);
     return this.#dropFromDisk(dropped);
+  }
+
+  /** Does nothing unless these entries are the only ones on disk, fit into one file, and keep several. */
+  #rewriteUnapplied(): boolean {
+    const { core, raftLog, group, applier, space } = this.#host;
+    const { index, term } = this.#checkpoint;
+    const isStuck = this.#droppedIndex === index && applier.index === index && core.durableIndex === core.lastIndex;
+    if (space === undefined || !isStuck || !this.#keepsFiles()) return false;
+    const { segmentBytes } = space.sizes;
+    if (raftLog.heldBytes(group) <= REWRITTEN_AFTER_SEGMENTS * segmentBytes) return false;
+    const entries = Array.from({ length: core.lastIndex - index }, (_, i) => this.#entry(index + 1 + i));
+    if (entries.reduce((sum, entry) => sum + memoryOf(entry), 0) > segmentBytes) return false;
+    raftLog.stageEntries(group, entries);
+    // The log lets go of a file only at a compaction.
+    raftLog.stageCompaction(group, { index, term });
+    return true;
   }
 
   #maybeShed(): void {

@@ -21,21 +21,22 @@ interface ReplayedGroup {
   /** Entries from `firstIndex` on; earlier entries of the state are in freed segments. */
   entries: LogEntry[];
   firstIndex: LogIndex;
+  /** The free rest of the block that has its latest entries. */
+  arena: Uint8Array;
 }
 
-/** Copies of payloads share blocks of this size: few allocations, and a live entry keeps only one block in memory. */
-const ARENA_BYTES = 256 * 1024;
+/**
+ * The entries of a group share blocks of this size, which saves allocations. If groups shared them, the few entries of
+ * a quiet group would keep all the compacted entries of a busy one in memory.
+ */
+const ARENA_BYTES = 64 * 1024;
+const NO_BYTES = Buffer.alloc(0);
 
 export class Replay {
-  #arena = Buffer.alloc(0);
-  #arenaUsed = 0;
   readonly #groups = new Map<GroupId, ReplayedGroup>();
   #hasBase = false;
 
-  /**
-   * Throws LOG_DAMAGED if the flush contradicts earlier ones. The payload is copied once, and its entries are views
-   * into that copy, so they do not keep the whole segment in memory.
-   */
+  /** Throws LOG_DAMAGED if the flush contradicts earlier ones. It keeps no reference to the payload. */
   apply(flush: ScannedFlush): void {
     const isBase = !this.#hasBase;
     if (isBase && !flush.startsWithGroups)
@@ -43,7 +44,7 @@ export class Replay {
     this.#hasBase = true;
     const groupCount = this.#groups.size;
     let groupsSeen = 0;
-    const refused = readRecords(this.#copy(flush.payload), (record) => {
+    const refused = readRecords(flush.payload, (record) => {
       if (record.kind !== RECORD_KINDS.group) return this.#applyRecord(record, flush.segment);
       groupsSeen++;
       if (!flush.startsWithGroups) return 'a group record in the middle of a segment';
@@ -86,7 +87,8 @@ export class Replay {
     switch (kind) {
       case RECORD_KINDS.entry: {
         const refused = state.append(index, 1, segment);
-        if (refused === null) putEntry(group, { term, index, type: record.entryType, data: record.data });
+        if (refused === null)
+          putEntry(group, { term, index, type: record.entryType, data: copyFor(group, record.data) });
         return refused;
       }
       case RECORD_KINDS.hardState: {
@@ -123,24 +125,17 @@ export class Replay {
         : `state of group ${record.group} differs from what came before`;
     if (known !== undefined) return `group ${record.group} twice`;
     const state = GroupState.from(summary, compacted);
-    this.#groups.set(record.group, { state, entries: [], firstIndex: state.lastIndex + 1 });
+    this.#groups.set(record.group, { state, entries: [], firstIndex: state.lastIndex + 1, arena: NO_BYTES });
     return null;
   }
 
-  #copy(payload: Uint8Array): Uint8Array {
-    if (payload.length > ARENA_BYTES / 4) return Buffer.from(payload);
-    if (this.#arenaUsed + payload.length > this.#arena.length) {
-      this.#arena = Buffer.allocUnsafeSlow(ARENA_BYTES);
-      this.#arenaUsed = 0;
-    }
-    const start = this.#arenaUsed;
-    this.#arenaUsed += payload.length;
-    this.#arena.set(payload, start);
-    return this.#arena.subarray(start, this.#arenaUsed);
-  }
-
   #group(id: GroupId): ReplayedGroup {
-    return this.#groups.getOrInsertComputed(id, () => ({ state: new GroupState(), entries: [], firstIndex: 1 }));
+    return this.#groups.getOrInsertComputed(id, () => ({
+      state: new GroupState(),
+      entries: [],
+      firstIndex: 1,
+      arena: NO_BYTES,
+    }));
   }
 
   #damaged(flush: ScannedFlush, what: string): Error {
@@ -160,6 +155,15 @@ function readRecords(payload: Uint8Array, visit: (record: LogRecord) => Refusal)
     throw error;
   }
   return refused;
+}
+
+function copyFor(group: ReplayedGroup, data: Uint8Array): Uint8Array {
+  const isLong = data.length > ARENA_BYTES / 4;
+  if (!isLong && data.length > group.arena.length) group.arena = Buffer.allocUnsafeSlow(ARENA_BYTES);
+  const copy = isLong ? Buffer.allocUnsafeSlow(data.length) : group.arena.subarray(0, data.length);
+  if (!isLong) group.arena = group.arena.subarray(data.length);
+  copy.set(data);
+  return copy;
 }
 
 function putEntry(group: ReplayedGroup, entry: LogEntry): void {

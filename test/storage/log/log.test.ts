@@ -25,6 +25,25 @@ async function reasonOf(opening: Promise<unknown>): Promise<{ reason: string; me
   return { reason: 'opened', message: '' };
 }
 
+describe('log: memory', () => {
+  it('keeps none of the compacted entries of a busy group for the live ones of a quiet group', async () => {
+    const disk = memoryDisk();
+    const { log } = await openLog(disk, { segmentBytes: 1024 * 1024 });
+    for (let index = 1; index <= 100; index++) {
+      log.stageEntries(1, entries(index, index));
+      log.stageEntries(2, entries(index, index, { bytes: 20_000 }));
+      await flush(log);
+    }
+    log.stageCheckpoint(2, checkpoint(100));
+    log.stageCompaction(2, { index: 100, term: 1 });
+    await flush(log);
+    await log.close();
+    const { recovered } = (await openLog(disk, { segmentBytes: 1024 * 1024 })).log;
+    const buffers = new Set(recovered.get(1).entries.map(({ data }) => data.buffer));
+    assert.ok([...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0) < 100_000);
+  });
+});
+
 describe('log: failures', () => {
   for (const code of ['EIO', 'ENOSPC'] as const) {
     it(`a flush that fails with ${code} ends the process and is never acknowledged`, async () => {
