@@ -261,6 +261,8 @@ export class Compactor {
     const pace = this.#pace();
     const bytesMin = isBusy && pace === PACES.ample ? POSTPONED_BYTES_MAX : pace.bytesMin;
     if (this.#deletedTotal() < bytesMin) return [];
+    // In a large store, even a small share may be enough to end the shortage.
+    const share = pace === PACES.low && this.#deletedTotal() >= POSTPONED_BYTES_MAX ? 0 : pace.share;
     const runs: { readonly first: number; last: number }[] = [];
     let dueBytes = 0;
     /** Size of the regions since the last run. A short gap costs less to compact than a further call does. */
@@ -268,7 +270,7 @@ export class Compactor {
     for (const [region, range] of REGIONS.entries()) {
       const sizeBytes = await this.#sizeOf(range);
       const deletedBytes = this.#deletedBytes[region] ?? 0;
-      if (deletedBytes === 0 || deletedBytes < pace.share * sizeBytes) {
+      if (deletedBytes === 0 || deletedBytes < share * sizeBytes) {
         gapBytes += sizeBytes;
         continue;
       }

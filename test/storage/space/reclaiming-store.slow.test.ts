@@ -33,10 +33,12 @@ describe('a reclaiming store', () => {
   let compacted: number[];
   let readCount: number;
   let iteratorCount = 0;
+  let deadBytes: number;
   let space;
 
   /** Each range appears to hold `deadBytes` of deleted records, so that a test need not write that much. */
-  async function open(deadBytes = 0): Promise<void> {
+  async function open(deadAtStartBytes = 0): Promise<void> {
+    deadBytes = deadAtStartBytes;
     const log = tellingLogger((level, event) => {
       assert.notEqual(level, 'warn', event);
     });
@@ -278,6 +280,17 @@ describe('a reclaiming store', () => {
     await write(COUNT, short, 'delete');
     await passRounds(3);
     assert.deepEqual(compacted, []);
+  });
+
+  it('compacts for a small share of a large store only if the disk is low', async () => {
+    deadBytes = 60 * MB;
+    const batch = store.batch();
+    for (let slot = 0; slot < SLOT_COUNT; slot += 64) batch.delete(encodeRecordKey(slot, 0, 'k'), 1.5 * MB);
+    await writeBatch(batch);
+    await passRounds(3);
+    assert.deepEqual(compacted, []);
+    Object.assign(space, { level: 'low', isTight: true });
+    await until(() => compacted.length > 0);
   });
 
   it('does not count the deletions of records that are said to be absent', async () => {
