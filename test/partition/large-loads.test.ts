@@ -28,6 +28,18 @@ async function untilAnswered(leader, count) {
   assert.equal(leader.answers.length, count);
 }
 
+describe('a long removal from a list that is not in memory', () => {
+  for (const line of ['LTRIM l 0 9', 'LTRIM l -10 -1', 'LPOP l 4000']) {
+    it(`loads its elements within the limit of a request: ${line}`, async () => {
+      const leader = await leaderWith(['l'], 'list');
+      leader.budget.loadBytesMax = 100_000;
+      assert.match(await leader.ask(...line.split(' ')), /^-.* more than 100000 bytes/);
+      leader.budget.loadBytesMax = SET_BYTES;
+      assert.doesNotMatch(await leader.ask(...line.split(' ')), /^-/);
+    });
+  }
+});
+
 describe('a scan of a collection that is not in memory', () => {
   /** Repeats the chosen pages of a whole scan in one transaction, at a leader that has nothing in memory. */
   async function scanAtOnce(choose) {

@@ -112,6 +112,8 @@ const ltrim = defineCommand({
       dropAllElements(view, keyRef, 'ltrim');
       return OK;
     }
+    list.load('LEFT', start);
+    list.load('RIGHT', count - end);
     const take = (i: number): void => {
       list.pop(i < start ? 'LEFT' : 'RIGHT');
     };

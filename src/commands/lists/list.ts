@@ -115,6 +115,11 @@ export class List {
     return (index) => part.payloadAt(index - start);
   }
 
+  /** Loads many elements at one end before they are popped, which would read them one by one and without a bound. */
+  load(side: Side, count: number): void {
+    if (count > POINTS_MAX) this.#fromEnd(side, count);
+  }
+
   /** All elements. The list must not change meanwhile. */
   *values(): Generator<string, void> {
     const read = this.reader(0, this.count);

@@ -125,6 +125,7 @@ export function popMany(
   const count = Math.min(wanted, list.count);
   const reply = new TextList(view, 'array', count);
   const isAll = count === list.count;
+  list.load(side, count);
   const take = (i: number): void => {
     if (!isAll) reply.add(list.pop(side));
     else reply.add(list.at(side === 'LEFT' ? i : count - 1 - i));

@@ -278,12 +278,12 @@ function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
 
 /**
  * The last id of the stream when the request arrived. If only an earlier leader knew that id, entries count as newer if
- * the time in their id is not before the arrival.
+ * the time in their id is not before the arrival. An id far in the future is no time, and would make all entries newer.
  */
 function lastIdAtFirst(view: View, stream: Stream | undefined): StreamId {
   const lastId = stream?.lastId ?? ID_MIN;
   const waitedMs = view.nowMs - view.firstRunMs;
-  if (waitedMs <= 0) return lastId;
+  if (waitedMs <= 0 || lastId >= streamId(view.wallMs + waitedMs, 0)) return lastId;
   const before = previousStreamId(streamId(Math.max(0, view.wallMs - waitedMs), 0)) ?? ID_MIN;
   return before < lastId ? before : lastId;
 }
