@@ -84,7 +84,8 @@ export async function waitForReservation(
     const release = stepCall(releaseSpec, encode(TRANSACTION_IDS, [attempt.id]));
     const replies = await host.leaders.runIn(group, [alone, release], request);
     const reply = Array.isArray(replies) ? ((replies as readonly Reply[])[0] ?? null) : replies;
-    if (!isNothing(reply) && !isWrongPartition(reply)) return { reply };
+    if (isWrongPartition(reply)) continue;
+    if (!isNothing(reply)) return { reply };
     keys = keys.map((one) => (isSameName(one, key) ? key : one));
   }
 }

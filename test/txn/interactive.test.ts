@@ -282,6 +282,17 @@ describe('a pessimistic transaction', () => {
     assert.match(await run('GET', '2b'), /^-CONFLICT/);
   });
 
+  it('locks each key once, and compares its reads only after a change', async () => {
+    const world = await heardOf();
+    const run = begin(world, 'pessimistic');
+    await run('GET', '1a');
+    await world.ask('SET', '2b', 'changed');
+    world.lines.length = 0;
+    for (const words of ['SET 1c v', 'GET 2b', 'SET 1c w', 'GET 2d', 'GET 1e']) await run(...words.split(' '));
+    const locks = ['1 LOCK-WAIT c', '2 LOCK-WAIT b', '2 LOCK-WAIT d', '1 LOCK-WAIT e'];
+    assert.deepEqual(world.lines, locks.toSpliced(2, 0, '1 CHECK a', '2 CHECK b'));
+  });
+
   it('keeps its locks until its own timeout after a long step', async () => {
     const world = await heardOf();
     const run = begin(world, 'pessimistic');

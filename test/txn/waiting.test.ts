@@ -3,6 +3,8 @@
  * its partition.
  */
 import { strict as assert } from 'node:assert';
+import { lockSpec } from '../../src/partition/evaluate/steps/participant-reads.ts';
+import { WRONG_PARTITION } from '../../src/resp/errors.ts';
 import { SENT_COLLECTION_BYTES_MAX } from '../../src/partition/limits.ts';
 import type { Reply } from '../../src/resp/reply.ts';
 import type { Request } from '../../src/txn/host.ts';
@@ -141,6 +143,30 @@ describe('a request that waits for keys of several partitions', () => {
     assert.deepEqual([first.reply, second.reply], ['*2 $2 1a $1 y', '(waits)']);
     await world.ask('RPUSH', '1a', 'z');
     assert.equal(second.reply, '*2 $2 1a $1 z');
+  });
+
+  it('tries a key again whose partition was split just before the pop', async () => {
+    const waiter = await wait('BLPOP', '1a', '2b', '0');
+    const { runIn } = world;
+    world.runIn = async (group, [, release], request) => {
+      world.runIn = runIn;
+      await world.runIn(group, [release], request);
+      return WRONG_PARTITION;
+    };
+    await world.ask('RPUSH', '1a', 'x');
+    assert.equal(waiter.reply, '*2 $2 1a $1 x');
+  });
+
+  it('locks its keys for a limited time after a wait without a timeout', async () => {
+    const waiter = await wait('BLMOVE', '1a', '2b', 'LEFT', 'RIGHT', '0');
+    const leases = new Set<number>();
+    const { step } = world;
+    world.step = (group, spec, request, options) => {
+      if (spec === lockSpec) leases.add(request.leaseMs);
+      return step.call(world, group, spec, request, options);
+    };
+    await world.ask('RPUSH', '1a', 'x');
+    assert.deepEqual([waiter.reply, [...leases]], ['$1 x', [2 * world.commandTimeoutMs]]);
   });
 
   it('takes members of sorted sets, and is not called for values of another type', async () => {

@@ -180,7 +180,7 @@ export class TwoPhaseClient {
     { names, waits }: { readonly names: readonly KeyName[]; readonly waits: boolean },
   ): Promise<boolean> {
     const { id, isConfirmed } = attempt;
-    const leaseMs = Math.max(1, Math.ceil(attempt.leaseUntilMs - this.#nowMs()));
+    const leaseMs = this.#leaseMs(attempt);
     const keys = names.map(({ namespace, key }) => {
       const mode: LockMode = attempt.readOnlyKeys.has({ namespace, key }) ? 'read' : 'write';
       return { namespace, key, mode };
@@ -205,7 +205,7 @@ export class TwoPhaseClient {
   /** Gives an attempt that has waited as much time as a new one. */
   renew(attempt: Attempt): void {
     attempt.deadlineMs = this.#laterMs();
-    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, attempt.deadlineMs + this.#host.commandTimeoutMs);
+    attempt.leaseUntilMs = attempt.deadlineMs + this.#host.commandTimeoutMs;
   }
 
   /**
@@ -217,9 +217,11 @@ export class TwoPhaseClient {
     const limitMs = GLOBAL_LOCK_TIMEOUTS_MAX * commandTimeoutMs;
     if (this.#nowMs() > attempt.globallyLockedAtMs + limitMs) return allKeysTooLong(limitMs);
     if (attempt.deadlineMs - this.#nowMs() > commandTimeoutMs / 2) return null;
-    const { id, mark, sinceMs } = attempt;
+    const { id, mark, sinceMs, leaseUntilMs } = attempt;
     this.renew(attempt);
-    const renewal = { id, leaseMs: Math.floor(attempt.leaseUntilMs - this.#nowMs()) };
+    // The locks of an interactive transaction last until its own timeout.
+    attempt.leaseUntilMs = Math.max(attempt.leaseUntilMs, leaseUntilMs);
+    const renewal = { id, leaseMs: this.#leaseMs(attempt) };
     for (const [group, participant] of attempt.participants) {
       // If this step is lost and the lock expires, the prepare step detects that.
       if (participant.isLocked)
@@ -266,6 +268,10 @@ export class TwoPhaseClient {
 
   #nowMs(): number {
     return this.#host.clock.monotonicMs();
+  }
+
+  #leaseMs({ leaseUntilMs }: Attempt): number {
+    return Math.max(1, Math.ceil(leaseUntilMs - this.#nowMs()));
   }
 
   #laterMs(): number {

@@ -185,8 +185,7 @@ export class InteractiveTransaction {
     this.#mustBeOpen();
     if (!reads.areCompared && this.#options.timestamp === 0 && !this.#attempt.isOfOneSnapshot) {
       this.#startStep();
-      view.source.forgetUnread([]);
-      if (!(await this.#isStillSo(view.source.reads()))) fail(await this.#fencedOr(CHANGED));
+      if (!(await this.#isStillSo(this.#comparedKeys([])))) fail(await this.#fencedOr(CHANGED));
     }
     // Commands do not wait inside a transaction.
     if ('waitsFor' in evaluation) return null;
@@ -250,12 +249,30 @@ export class InteractiveTransaction {
     else if (!(await this.#lock(this.#attempt, names))) return false;
     // Either all reads are current as of the first one, or the transaction is over.
     if (this.#attempt.isOfOneSnapshot || this.#failure !== null || !compares) return true;
-    this.#view.source.forgetUnread(names);
+    const earlier = this.#comparedKeys(names);
     // Objects from one leader belong to one snapshot, so only the earlier reads must be checked against it.
-    const earlier = this.#view.source.reads();
     const isOfOneLeader = keysByGroup(names, this.#host.partitions).size === 1;
-    const reads = isOfOneLeader ? earlier : [...earlier, ...this.#view.source.checksOf(names)];
-    return reads.length === 0 || this.#isStillSo(reads);
+    if (isOfOneLeader && earlier.length === 0) return true;
+    if (mode === 'pessimistic') {
+      this.#startStep();
+      // If all keys are unchanged, they are current as of now, and later reads may again go without a comparison.
+      this.#twoPhase.noteClosed(this.#attempt);
+      this.#attempt.isOfOneSnapshot = true;
+    } else if (isOfOneLeader) return this.#isStillSo(earlier);
+    return this.#isStillSo([...earlier, ...this.#view.source.checksOf(names)]);
+  }
+
+  /** The keys besides `latest` that a command has read, or could read without a fetch. */
+  #comparedKeys(latest: readonly KeyName[]): readonly KeyCheck[] {
+    const { source, writes } = this.#view;
+    if (this.#options.mode === 'optimistic') {
+      source.forgetUnread(latest);
+      return source.reads();
+    }
+    // A key that is forgotten would have to be locked again.
+    const others = new KeySet([...source.reads(), ...latest]);
+    const unread = source.allFetched().filter((name) => !others.has(name) && !writes.at(name.namespace, name.key));
+    return [...source.reads(), ...unread];
   }
 
   /** True if no key that was read has changed, except for renewed leases of locks. */
