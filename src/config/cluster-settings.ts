@@ -75,7 +75,7 @@ export const CLUSTER_SETTINGS = {
     doc:
       'Addresses (`host:cluster-port`) of members of an existing cluster, which this node joins at its first ' +
       'start. Later starts ignore the setting, and so does a node that `initial-cluster` names, so all nodes can ' +
-      'share both settings, except a replacement after `KAHUNA.CLUSTER REPLACE`.',
+      'share both settings. After `KAHUNA.CLUSTER REPLACE`, the replacement needs `join` without `initial-cluster`.',
   }),
   'rejoin-token': own('cluster', {
     kind: text({ max: 256 }),

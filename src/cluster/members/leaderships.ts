@@ -200,7 +200,7 @@ export class Leaderships {
     }
   }
 
-  /** It would have to begin again. An operator waits only for a pause in it, because short bursts may never cease. */
+  /** A transfer restarts long work. An operator waits only for a pause in it, because short bursts may never cease. */
   #hasLongWork(group: GroupId, nowMs: number): boolean {
     const { progress, settings } = this.#host;
     const pauseMs = Math.min(

@@ -92,7 +92,7 @@ interface Peer {
   isAnswering: boolean;
   untakenBytes: number;
   /** It counts as answering again if it consumes these bytes by this monotonic time. */
-  goal: { bytes: number; readonly byMs: number };
+  catchUp: { bytes: number; readonly byMs: number };
 }
 
 export class MessageBus implements PubSub {
@@ -120,7 +120,7 @@ export class MessageBus implements PubSub {
       messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
     });
     messenger.onLinkUp((node) => {
-      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0, goal: { bytes: 0, byMs: 0 } }];
+      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0, catchUp: { bytes: 0, byMs: 0 } }];
       messenger.send(node, TAKEN, { id: 0, receivers: 0, bytes: 0 });
       messenger.send(node, EVENT_DEMAND, { id: 0, bits: eventDemand.bitsOf(self) });
     });
@@ -284,9 +284,9 @@ export class MessageBus implements PubSub {
     peer.untakenBytes = Math.max(0, peer.untakenBytes - bytes);
     if (peer.isAnswering) return;
     const nowMs = this.#host.messenger.platform.clock.monotonicMs();
-    if (nowMs < peer.goal.byMs) peer.goal.bytes -= bytes;
-    else peer.goal = { bytes: peer.untakenBytes, byMs: nowMs + ANSWER_MS };
-    peer.isAnswering = peer.goal.bytes <= 0;
+    if (nowMs < peer.catchUp.byMs) peer.catchUp.bytes -= bytes;
+    else peer.catchUp = { bytes: peer.untakenBytes, byMs: nowMs + ANSWER_MS };
+    peer.isAnswering = peer.catchUp.bytes <= 0;
   }
 
   /** Publishers do not wait for this node until it keeps up. */

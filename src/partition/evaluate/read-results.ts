@@ -46,6 +46,8 @@ export class ReadResults {
   }
 
   finish(job: Job): void {
+    // A reader may still refer to the map, through `isOver`.
+    this.#byJob.get(job)?.clear();
     this.#byJob.delete(job);
   }
 

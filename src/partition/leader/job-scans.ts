@@ -3,7 +3,7 @@
  * evaluation is suspended (read-results.ts). It is corrected by all changes that it may lack, committed or not, so it
  * is exact at the time of the evaluation.
  *
- * The changed keys are read from the log entries when a scan needs them, so writes pay nothing for this.
+ * The changed keys are read from the log entries only while a scan needs them.
  *
  * Invariant: an entry is remembered until LevelDB holds it and no pin (range-reads.ts) is older than it. KEYS may read
  * for minutes, so an older page keeps only the names that match its pattern.

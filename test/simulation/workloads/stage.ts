@@ -76,7 +76,7 @@ export interface Stage {
   readonly hasLastRelease?: boolean;
   /** A machine may be suspended while its wall clock is set back, so that neither clock shows the pause. */
   readonly mayHidePauses?: boolean;
-  /** Even after the faults, the way to a leader and back may take longer than `command-timeout`. */
+  /** Even after the faults, a round trip to a leader may take longer than `command-timeout`. */
   readonly mayOutlastTimeout?: boolean;
   readonly nodeCount: number;
   /**
