@@ -1,12 +1,14 @@
 /**
  * Measures three nodes with a delay between them. Clients are next to the leader.
  *
- *     node compat/bench/distance.ts [locks] [clients] [writers]
+ *     node compat/bench/distance.ts [locks] [clients] [writers] [bulk]
  *
  * `locks` compares with three nodes of etcd, through its HTTP gateway. `clients` checks that distance is not taken for
- * overload or sickness. `writers` counts the writes to eight partitions under one lock.
+ * overload or sickness. `writers` counts the writes to eight partitions under one lock. `bulk` adds large entries to
+ * one stream, and shows the leader's memory and the latency of a lock beside them.
  * The proxies add to the delay, so the tables show the round trip that Kahuna measured.
  */
+import { randomBytes } from 'node:crypto';
 import { json } from 'node:stream/consumers';
 import { Redis } from 'ioredis';
 import { provide } from '../harness/conda.ts';
@@ -24,6 +26,8 @@ const SHARE_MIN = 0.7;
 /** A new cluster hands its partition to the preferred leader within this time. */
 const SETTLE_MS = 5_000;
 const LOCKS_MS = 8_000;
+const BULK_WRITERS = 64;
+const ENTRY_BYTES = 30_000;
 
 /** Waits for the lock on behalf of one of two owners. */
 type Acquire = (owner: number) => Promise<{ write(): Promise<unknown>; release(): Promise<unknown> }>;
@@ -149,7 +153,39 @@ async function countFencedWrites([client]: Redis[]): Promise<void> {
   console.log(table(['writers', 'fenced writes/s'], rows));
 }
 
+async function addLargeEntries([client, locker]: Redis[]): Promise<string[]> {
+  const value = randomBytes(ENTRY_BYTES);
+  const untilMs = performance.now() + 2 * LOCKS_MS;
+  const locks = [];
+  let [count, cachedBytes] = [0, 0];
+  await client.config('SET', 'maxmemory', '32mb');
+  const add = async (): Promise<void> => {
+    const writer = client.duplicate();
+    for (; performance.now() < untilMs; count++) await writer.xadd('stream', '*', 'field', value);
+    writer.disconnect();
+  };
+  const lock = async (): Promise<void> => {
+    while (performance.now() < untilMs) {
+      locks.push(
+        await durationMs(() => locker.call('KAHUNA.LOCK', 'ACQUIRE', `lock:${locks.length}`, 'o', 'PX', 1_000)),
+      );
+      cachedBytes = Math.max(cachedBytes, Number(/used_memory_dataset:(\d+)/.exec(await locker.info('memory'))[1]));
+      await pause(50);
+    }
+  };
+  const ms = await durationMs(() => Promise.all([lock(), ...Array.from({ length: BULK_WRITERS }, add)]));
+  const figures = [(count * ENTRY_BYTES) / ms / 1_000, median(locks), Math.max(...locks), cachedBytes / 1e6];
+  return figures.map((figure) => figure.toFixed(1));
+}
+
+async function compareBulk(): Promise<void> {
+  const rows = [];
+  for (const ms of [0, 70, 150]) rows.push([String(ms), ...(await withKahuna(ms, addLargeEntries))]);
+  console.log(table(['round trip, ms', 'MB/s', 'lock, median', 'lock, longest', 'cached, MB'], rows));
+}
+
 const isChosen = (part: string): boolean => process.argv.length === 2 || process.argv.includes(part);
 if (isChosen('locks')) await compareLocks();
 if (isChosen('clients')) await withKahuna(0, compareRates);
 if (isChosen('writers')) await withKahuna(40, countFencedWrites, 8);
+if (isChosen('bulk')) await compareBulk();
