@@ -84,6 +84,7 @@ export class Channel {
   readonly #writer = new LinkWriter(16 * 1024);
   #messageStart = 0;
   #stream = 0;
+  #isBounded = false;
   /** Long messages to be sent; null where all messages keep their order. */
   #outgoing: Outgoing | null = null;
   readonly #pieces = new PieceReader();
@@ -137,9 +138,10 @@ export class Channel {
 
   /**
    * Starts a message: write its payload into the returned writer, then call `end`. Messages of one stream arrive in
-   * order; a long message with stream 0 may be overtaken by any other.
+   * order; a long message with stream 0 may be overtaken by any other. A message that `isBounded` by a flow control
+   * of its own, as those of Raft are, is not queued because of congestion.
    */
-  begin(kind: number, stream = 0): ByteWriter {
+  begin(kind: number, stream = 0, isBounded = false): ByteWriter {
     const { version } = this.#options;
     if (version !== undefined && this.peer !== null) {
       if (version.current > this.#toldVersion) this.#tellVersion(version.current);
@@ -147,6 +149,7 @@ export class Channel {
         throw new AssertionFailure(`a message of kind ${kind} is sent at version ${version.current} of the cluster`);
     }
     this.#stream = stream;
+    this.#isBounded = isBounded;
     this.#writer.u8(kind);
     this.#messageStart = this.#writer.length;
     this.#writer.u32(0);
@@ -170,6 +173,8 @@ export class Channel {
       const kind = writer.finish()[start] ?? 0;
       outgoing.add(this.#stream, kind, writer.take(this.#messageStart + 4));
       writer.truncate(start);
+      // Pieces may leave before the next flush, and must not overtake an earlier message of their stream.
+      if (writer.length > FRAME_HEADER_BYTES) this.#sendFrame();
       return;
     }
     writer.patchU32(this.#messageStart, bytes);
@@ -178,7 +183,7 @@ export class Channel {
 
   #mustQueue(outgoing: Outgoing, bytes: number): boolean {
     if (bytes > WHOLE_BYTES_MAX || outgoing.isBusy(this.#stream)) return true;
-    if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0) return false;
+    if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0 || this.#isBounded) return false;
     return outgoing.isStalled || this.bufferedBytes >= PIECE_BYTES;
   }
 

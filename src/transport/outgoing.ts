@@ -1,5 +1,5 @@
 /**
- * The queue of long messages on one link, and their flow control.
+ * The queue of long messages on one link, and their flow control. On a congested link, a few kilobytes count as long.
  *
  * Messages are interleaved, piece by piece. Messages of one *stream* keep their order, and a short one that must follow
  * a long one waits here; all others may overtake. The number of bytes that are sent but not confirmed is limited by a

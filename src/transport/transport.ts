@@ -173,7 +173,7 @@ export class Transport {
     const channel = this.#links.get(to)?.channel ?? null;
     if (channel === null) return null;
     if (mayBeLost && channel.bufferedBytes > BACKLOG_BYTES_MAX) return null;
-    return channel.begin(kind, stream);
+    return channel.begin(kind, stream, mayBeLost);
   }
 
   /** `mayWait`: the message may wait for later ones, until HELD_MS after the link's last frame. */

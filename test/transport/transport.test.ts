@@ -239,6 +239,31 @@ describe('transport', () => {
     assert.deepEqual(b.taken(), [`1: ${long}`, '1: behind']);
   });
 
+  it('lets no long message overtake a short one of its stream that waits for the flush', async () => {
+    const [world, a, b] = await pair(new World(4_096));
+    assert.ok(a.send(2, 'x'.repeat(400_000), 4));
+    a.transport.flush();
+    assert.ok(a.send(2, 'first', 5) && a.send(2, 'y'.repeat(100_000), 5));
+    await world.time.pass(900);
+    a.transport.flush();
+    await world.time.pass(100);
+    assert.deepEqual(
+      b.taken().flatMap((event) => /first|y/.exec(event) ?? []),
+      ['first', 'y'],
+    );
+  });
+
+  it('queues no message of Raft behind the replies that congest a link', async () => {
+    const [, a] = await pair(new World(4_096));
+    for (let stream = 1; stream <= 20; stream++) assert.ok(a.send(2, 'x'.repeat(50_000), stream));
+    a.transport.begin(2, KIND, true, 99).bytes(Buffer.alloc(50_000));
+    a.transport.end(2);
+    assert.deepEqual(
+      [20, 99].map((stream) => a.transport.isBusy(2, stream)),
+      [true, false],
+    );
+  });
+
   it('lets short messages overtake many replies of some kilobytes on a slow link', async () => {
     const [world, a, b] = await pair(new World(4_096));
     for (let stream = 1; stream <= 200; stream++) assert.ok(a.send(2, 'x'.repeat(50_000), stream));
