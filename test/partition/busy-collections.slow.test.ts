@@ -1,5 +1,6 @@
 /** A collection that always has a change which LevelDB lacks gives up its other elements, and answers as before. */
 import { strict as assert } from 'node:assert';
+import { RANGES_MAX } from '../../src/values/collections/name-ranges.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { TEST_SEED } from '../support/seed.ts';
@@ -35,7 +36,7 @@ const TYPES = {
 };
 
 /** The newest entry is never committed, so the key is never clean. Returns its least memory in the last rounds. */
-async function write(leader: TestLeader, type: (typeof TYPES)[keyof typeof TYPES]): Promise<number> {
+async function write(leader: TestLeader, type: (typeof TYPES)[keyof typeof TYPES], atEnd = () => {}): Promise<number> {
   const random = new SeededRandom(TEST_SEED);
   let [count, submitted, leastBytes] = [0, 0, Infinity];
   for (let round = 0; round < ROUNDS; round++) {
@@ -53,6 +54,7 @@ async function write(leader: TestLeader, type: (typeof TYPES)[keyof typeof TYPES
     // A read may load many elements for a moment.
     if (round >= 0.8 * ROUNDS) leastBytes = Math.min(leastBytes, leader.budget.usedBytes);
   }
+  atEnd();
   await leader.settle();
   assert.deepEqual(miscounts(leader.budget), []);
   for (const line of type.all) leader.answers.push(await leader.ask(...line.split(' ')));
@@ -74,6 +76,21 @@ describe('a collection that is written without a pause', () => {
     });
   }
 
+  it('still expires the fields that have left memory', async () => {
+    const leader = await TestLeader.create();
+    leader.pass(1_000);
+    await leader.settle();
+    leader.budget.limitBytes = LIMIT_BYTES;
+    const add = (i) => [`HSETEX k EX 60 FIELDS 1 f${i} ${padded(i)}`, 'HSET k stays v'];
+    await write(
+      leader,
+      { add, change: () => new Array(4).fill('HLEN k'), all: [] },
+      () => (leader.budget.limitBytes = 0),
+    );
+    leader.pass(61_000);
+    assert.equal(await leader.ask('HLEN', 'k'), ':1');
+  });
+
   it('is not kept in memory by a blocked reader', async () => {
     const leader = await TestLeader.create();
     for (let i = 1; i <= 200; i++) await leader.ask('XADD', 'k', `${i}-1`, 'f', padded(i));
@@ -81,8 +98,13 @@ describe('a collection that is written without a pause', () => {
     await leader.ask('XDEL', 'k', '200-1');
     leader.unloadAll();
     leader.submit('reader', 'XREADGROUP GROUP g c BLOCK 0 STREAMS k >'.split(' '), { deadlineMs: Infinity });
-    await leader.settle();
-    leader.unloadAll();
-    assert.equal(leader.budget.usedBytes, 0);
+    await leader.ask('XGROUP', 'CREATE', 'k', 'other', '0');
+    leader.budget.loadBytesMax = 50_000;
+    for (let i = 0; i < 2 * RANGES_MAX; i++) {
+      leader.unloadAll();
+      assert.equal(leader.budget.usedBytes, 0);
+      await leader.ask('XGROUP', 'CREATECONSUMER', 'k', 'other', String(i));
+    }
+    assert.deepEqual(leader.answers, []);
   });
 });

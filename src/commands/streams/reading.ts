@@ -278,7 +278,7 @@ function startsOf(view: View, sources: readonly Source[]): readonly StreamId[] {
 
 /**
  * The last id of the stream when the request arrived. If only an earlier leader knew that id, entries count as newer if
- * the time in their id is not before the arrival. An id far in the future is no time, and would make all entries newer.
+ * the time in their id is not before the arrival. An id far ahead of the clock is not a timestamp.
  */
 function lastIdAtFirst(view: View, stream: Stream | undefined): StreamId {
   const lastId = stream?.lastId ?? ID_MIN;

@@ -376,9 +376,12 @@ export class DiskReads implements JobHolder {
     throw new KahunaError('DATA_DAMAGED', `the elements of a ${type} that has ${count} are incomplete`);
   }
 
-  /** The job is blocked, perhaps for ever, and must not keep its values in memory. */
+  /** The job is blocked, perhaps for ever, and must not keep its values in memory. So it may have to load them again. */
   unpin(job: Job): void {
     this.#pins.release(job);
+    this.#readAhead.delete(job);
+    this.#rounds.delete(job);
+    job.loads = 0;
   }
 
   /** The job is done: releases its data. */

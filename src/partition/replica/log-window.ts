@@ -326,16 +326,17 @@ export class LogWindow {
     return this.#dropFromDisk(dropped);
   }
 
-  /** Does nothing unless these entries are the only ones on disk, fit into one file, and keep several. */
+  /** Writes the unapplied entries to the newest file, if they are few and nothing else keeps the older ones. */
   #rewriteUnapplied(): boolean {
-    const { core, raftLog, group, applier, space } = this.#host;
+    const { core, raftLog, group, applier, space, budget } = this.#host;
     const { index, term } = this.#checkpoint;
     const isStuck = this.#droppedIndex === index && applier.index === index && core.durableIndex === core.lastIndex;
     if (space === undefined || !isStuck || !this.#keepsFiles()) return false;
     const { segmentBytes } = space.sizes;
     if (raftLog.heldBytes(group) <= REWRITTEN_AFTER_SEGMENTS * segmentBytes) return false;
     const entries = Array.from({ length: core.lastIndex - index }, (_, i) => this.#entry(index + 1 + i));
-    if (entries.reduce((sum, entry) => sum + memoryOf(entry), 0) > segmentBytes) return false;
+    // Together, the partitions must not fill so many files that they make each other write again.
+    if (entries.reduce((sum, entry) => sum + memoryOf(entry), 0) > segmentBytes / budget.partitionCount) return false;
     raftLog.stageEntries(group, entries);
     // The log lets go of a file only at a compaction.
     raftLog.stageCompaction(group, { index, term });

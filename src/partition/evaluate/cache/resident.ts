@@ -79,7 +79,7 @@ export class MemoryBudget {
 export class ResidentTable {
   readonly tombstones: Tombstones;
   readonly busy = new BusyCollections(this);
-  /** Called for each key that leaves memory although it exists. */
+  /** Called for each key that leaves memory although it exists, or some of whose elements do. */
   onUnloaded: (resident: ResidentKey) => void = () => undefined;
   readonly #namespaces: NamespaceKeys[] = [];
   readonly #budget: MemoryBudget;

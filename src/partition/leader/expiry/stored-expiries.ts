@@ -2,8 +2,8 @@
  * A leader's cursor in the node's expiry index: it names the keys and fields outside of memory that expire next.
  *
  * The index lags behind the leader's changes, but a changed key stays in memory until LevelDB has the change, and the
- * expiry heap knows it meanwhile. When a key leaves memory, the cursor moves back to its time of expiry. So a leader
- * that has all its keys in memory never reads the index.
+ * expiry heap knows it meanwhile. When a key or its clean fields leave memory, the cursor moves back to their time of
+ * expiry. So a leader that has all its keys in memory never reads the index.
  *
  * Invariant: each key or field that expires and is not in memory has an entry in the queue, or at the cursor or after
  * it, unless its hash was skipped (expired-records.ts). Entries may be obsolete.

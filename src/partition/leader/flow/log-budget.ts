@@ -23,7 +23,7 @@ interface CountedReplica {
 
 export class LogBudget {
   readonly shares: LogShares;
-  #partitionCount = 1;
+  partitionCount = 1;
   #recentBytes = 0;
   #unappliedBytes = 0;
 
@@ -33,7 +33,7 @@ export class LogBudget {
 
   /** The most that one replica may keep for returning followers. */
   get keptBytesMax(): number {
-    return this.shares.keptLogBytes / this.#partitionCount;
+    return this.shares.keptLogBytes / this.partitionCount;
   }
 
   get isUnused(): boolean {
@@ -49,7 +49,7 @@ export class LogBudget {
       this.#recentBytes += Math.max(0, window.excessWithShedBytes);
       this.#unappliedBytes += applier.pendingBytes;
     }
-    this.#partitionCount = Math.max(1, partitionCount);
+    this.partitionCount = Math.max(1, partitionCount);
   }
 
   proposed(bytes: number): void {
@@ -67,6 +67,6 @@ export class LogBudget {
   }
 
   #chargedBytes(ownBytes: number, allBytes: number): number {
-    return Math.max(ownBytes, Math.min(allBytes, (ownBytes * this.#partitionCount) / GUARANTEED_SHARE));
+    return Math.max(ownBytes, Math.min(allBytes, (ownBytes * this.partitionCount) / GUARANTEED_SHARE));
   }
 }
