@@ -28,7 +28,7 @@ describe('a scan', () => {
     const leader = await TestLeader.create();
     await leader.ask('SET', 'old:wanted', 'v');
     const { scanner } = leader;
-    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const { promise: ended, resolve: end } = Promise.withResolvers();
     const scan = scanner.scan.bind(scanner);
     scanner.scanAtOnce = () => undefined;
     scanner.scan = (...args) => scan(...args).then((page) => ended.then(() => page));

@@ -4,7 +4,7 @@
  */
 import { mustExist } from '../../base/assert.ts';
 import type { Publication } from '../../commands/framework/publication.ts';
-import { ErrorReply, type Reply } from '../../resp/reply.ts';
+import type { Reply } from '../../resp/reply.ts';
 import type { CommandEntry } from '../command-entry.ts';
 import type { ServerComponents } from '../server-components.ts';
 import { ClusterSlot, type SlotSession } from '../session/pending.ts';
@@ -37,7 +37,7 @@ export function publish(
   if (openTransaction !== null) return openTransaction.publish(publication) ?? subscribers.countFor(publication);
   if (session.isInExec) {
     return new Promise<Reply>((complete) => cluster.pubsub.publish(publication, { complete })).then((reply) => {
-      if (!(reply instanceof ErrorReply)) return reply;
+      if (typeof reply === 'number') return reply;
       // The transaction has committed, so a slow node must not keep its message from the others.
       cluster.pubsub.publishAll([publication]);
       return subscribers.countFor(publication);
