@@ -20,8 +20,8 @@ export const LONG_UNCOMMITTED_BYTES = 1_000_000;
 export const PREPARED_BYTES_MIN = 4 * 1024 * 1024;
 /**
  * Bytes of staged writes (leader/staged-writes.ts) that may be uncommitted. Other requests' changes wait behind them,
- * and may share an entry with the next ones. So the limit falls if a commit takes longer than `slowMs`, and rises if it
- * takes less than `fastMs`.
+ * and may share an entry with the next ones. So the limit falls if a commit is delayed by more than `slowMs`, and rises
+ * if by less than `fastMs`.
  */
 export const STAGED_WRITES_UNCOMMITTED = { bytesMin: 256 * 1024, bytesMax: 1024 * 1024, fastMs: 15, slowMs: 40 };
 /** Bytes of staged writes that may be waiting for LevelDB. */

@@ -167,7 +167,7 @@ function randomRequest(random: SeededRandom): readonly string[] {
 async function archived(leader: TestLeader, interval: Interval, lists: ChangeLists): Promise<readonly string[]> {
   const snapshot = leader.data.snapshot();
   const { slots, applier } = leader;
-  const source = { snapshot, slots, state: applier.state, slotOf: leader.slotOf, wallAheadMs: 0 };
+  const source = { snapshot, slots, state: applier.state, slotOf: leader.slotOf, wallAheadMs: 0, baseLatencyMs: 0 };
   const lines = new Set<string>();
   for (let cursor = changeCursorAt(0); cursor.slot <= slots.last;) {
     const page = await readChangePage(source, { ...interval, cursor }, lists);

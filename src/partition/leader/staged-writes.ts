@@ -54,6 +54,7 @@ export class StagedWrites {
   readonly #open: { readonly index: LogIndex; bytes: number; readonly sinceMs: number }[] = [];
   /** Bytes that may be uncommitted. */
   #bytesMax = STAGED_WRITES_UNCOMMITTED.bytesMin;
+  #fastestMs = Number.POSITIVE_INFINITY;
   /** The entry that holds the last record. */
   #lastIndex: LogIndex = 0;
   /** Bytes written since the last wait for LevelDB. */
@@ -111,12 +112,15 @@ export class StagedWrites {
   }
 
   #hasHeadroom(): boolean {
-    const { clock, commitIndex, appliedIndex, pressure } = this.#host;
+    const { clock, commitIndex, appliedIndex, pressure, baseLatencyMs } = this.#host;
     const { bytesMin, bytesMax, fastMs, slowMs } = STAGED_WRITES_UNCOMMITTED;
     for (let first = this.#open[0]; first !== undefined && first.index <= commitIndex; first = this.#open[0]) {
       const tookMs = clock.monotonicMs() - first.sinceMs;
-      if (tookMs > slowMs) this.#bytesMax = Math.max(bytesMin, this.#bytesMax / 2);
-      else if (tookMs < fastMs) this.#bytesMax = Math.min(bytesMax, this.#bytesMax * 2);
+      this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+      // The distance to the majority is no sign of load.
+      const queuedMs = tookMs - Math.min(this.#fastestMs, baseLatencyMs);
+      if (queuedMs > slowMs) this.#bytesMax = Math.max(bytesMin, this.#bytesMax / 2);
+      else if (queuedMs < fastMs) this.#bytesMax = Math.min(bytesMax, this.#bytesMax * 2);
       this.#open.shift();
     }
     if (this.#lastIndex <= appliedIndex) this.#unappliedBytes = 0;

@@ -68,6 +68,7 @@ export interface HistoryHost extends EvaluationHost {
   readonly scanner: Scanner;
   readonly budget: { readonly loadBytesMax: number };
   readonly isActive: boolean;
+  readonly baseLatencyMs: number;
 }
 
 interface Waiter {
@@ -180,8 +181,8 @@ export class HistoryReads implements PastView {
     const view = this.#view;
     view.reads.promise(at);
     this.#view.participants.passPreparedUpTo(at);
-    const wallAheadMs = view.wallAheadOf();
-    return this.#answer('backup', at, (source) => read({ ...source, wallAheadMs }), concurrency);
+    const times = { wallAheadMs: view.wallAheadOf(), baseLatencyMs: this.#host.baseLatencyMs };
+    return this.#answer('backup', at, (source) => read({ ...source, ...times }), concurrency);
   }
 
   /** A page of the changes in a closed time range: nothing more can be committed in it. */

@@ -28,17 +28,22 @@ import { type EntryName, writeEntry } from './entries.ts';
 const ENTRIES_PER_PAGE = 8_000;
 const READ_BYTES_PER_PAGE = 4 * 1024 * 1024;
 const BYTES_PER_PAGE = 512 * 1024;
+/** Each page costs a round trip, so the limits grow by their size for each such time in it, up to this factor. */
+const GROWTH = { perMs: 20, factorMax: 8 };
 
 const selectMainRecords = selectKeys(0, ONCE_NAMESPACE);
 
 export interface BackupSource extends PastSource {
   readonly wallAheadMs: number;
+  /** A round trip to the farthest node and a sync. */
+  readonly baseLatencyMs: number;
 }
 
 export class PageWriter {
   readonly entries = new ByteWriter();
   /** All iterators of the page share it. */
-  readonly budget: Budget = { entries: ENTRIES_PER_PAGE, bytes: READ_BYTES_PER_PAGE };
+  readonly budget: Budget;
+  readonly #bytesMax: number;
 
   /**
    * Throws ReplyError unless the partition has the slot of the cursor, and HistoryGone unless it has the history from
@@ -48,10 +53,13 @@ export class PageWriter {
     const { snapshot, slots } = source;
     if (slot < slots.first || slot > slots.last) fail(tryAgain('the partition was split'));
     if (oldest < snapshot.historyFloor) throw new HistoryGone(oldest, snapshot.historyFloor);
+    const factor = Math.min(GROWTH.factorMax, 1 + Math.floor(source.baseLatencyMs / GROWTH.perMs));
+    this.budget = { entries: factor * ENTRIES_PER_PAGE, bytes: factor * READ_BYTES_PER_PAGE };
+    this.#bytesMax = factor * BYTES_PER_PAGE;
   }
 
   get isFull(): boolean {
-    return this.entries.length >= BYTES_PER_PAGE || isSpent(this.budget);
+    return this.entries.length >= this.#bytesMax || isSpent(this.budget);
   }
 
   add({ slot, namespace, key, subkey }: EntryName, body: Uint8Array): void {
