@@ -114,7 +114,7 @@ export class MessageBus implements PubSub {
     this.#host = host;
     const { messenger, eventDemand, node: self } = host;
     this.#calls = new PeerCalls(messenger, TAKEN, (from, { bytes }) => this.#taken(from, bytes));
-    messenger.onPayload(PUBLICATION, (from, payload, isOwned) => this.#received(from, payload, isOwned));
+    messenger.onPayload(PUBLICATION, (from, payload, isOwned) => this.received(from, payload, isOwned));
     messenger.on(EVENT_DEMAND, (from, { id, bits }) => {
       eventDemand.told(from, bits);
       messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
@@ -273,7 +273,7 @@ export class MessageBus implements PubSub {
   }
 
   /** The payload is valid during the call only, unless `isOwned`. */
-  #received(from: NodeId, payload: Buffer, isOwned: boolean): void {
+  received(from: NodeId, payload: Buffer, isOwned: boolean): void {
     const { id, publication } = s.decode(PUBLICATION.schema, isOwned ? payload : Buffer.from(payload));
     this.#host.messenger.send(from, TAKEN, { id, receivers: this.#deliver(publication), bytes: sizeOf(publication) });
   }
