@@ -27,6 +27,7 @@ import {
   SCRATCH_BYTES_KEPT,
   TAKEN_BYTES_STEP,
   WHOLE_BYTES_MAX,
+  WINDOW_BYTES_FIRST,
 } from './limits.ts';
 import { LinkWriter } from './link-writer.ts';
 import { Outgoing } from './outgoing.ts';
@@ -139,7 +140,7 @@ export class Channel {
   /**
    * Starts a message: write its payload into the returned writer, then call `end`. Messages of one stream arrive in
    * order; a long message with stream 0 may be overtaken by any other. A message that `isBounded` by a flow control
-   * of its own, as those of Raft are, is not queued because of congestion.
+   * of its own, as those of Raft are, is queued only behind far more data.
    */
   begin(kind: number, stream = 0, isBounded = false): ByteWriter {
     const { version } = this.#options;
@@ -183,7 +184,8 @@ export class Channel {
 
   #mustQueue(outgoing: Outgoing, bytes: number): boolean {
     if (bytes > WHOLE_BYTES_MAX || outgoing.isBusy(this.#stream)) return true;
-    if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0 || this.#isBounded) return false;
+    if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0) return false;
+    if (this.#isBounded) return this.bufferedBytes >= WINDOW_BYTES_FIRST;
     return outgoing.isStalled || this.bufferedBytes >= PIECE_BYTES;
   }
 

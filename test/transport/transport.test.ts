@@ -253,7 +253,7 @@ describe('transport', () => {
     );
   });
 
-  it('queues no message of Raft behind the replies that congest a link', async () => {
+  it('queues messages of Raft not behind the replies that congest a link, but behind a flood of their own', async () => {
     const [, a] = await pair(new World(4_096));
     for (let stream = 1; stream <= 20; stream++) assert.ok(a.send(2, 'x'.repeat(50_000), stream));
     a.transport.begin(2, KIND, true, 99).bytes(Buffer.alloc(50_000));
@@ -262,6 +262,11 @@ describe('transport', () => {
       [20, 99].map((stream) => a.transport.isBusy(2, stream)),
       [true, false],
     );
+    for (let i = 0; i < 40; i++) {
+      a.transport.begin(2, KIND, true, 99).bytes(Buffer.alloc(50_000));
+      a.transport.end(2);
+    }
+    assert.ok(a.transport.isBusy(2, 99));
   });
 
   it('lets short messages overtake many replies of some kilobytes on a slow link', async () => {

@@ -39,7 +39,7 @@ const page = sessionCommand({
   ...BACKUP,
   name: 'KAHUNA.BACKUP|PAGE',
   summary: 'Returns the next cursor and a page of all data that existed at a held timestamp.',
-  complexity: 'O(N) where N is the size of the page, about 512 KiB',
+  complexity: 'O(N) where N is the size of the page, 512 KiB to 4 MiB',
   args: [integer('timestamp'), text('cursor')],
   // The cursor contains a stored key, whatever its length is.
   valueArguments: 'last',
