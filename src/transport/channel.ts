@@ -24,10 +24,10 @@ import {
   HANDSHAKE_TIMEOUT_MS,
   LINK_FRAME_BYTES_MAX,
   PIECE_BYTES,
+  RAFT_WHOLE_BACKLOG_BYTES_MAX,
   SCRATCH_BYTES_KEPT,
   TAKEN_BYTES_STEP,
   WHOLE_BYTES_MAX,
-  WINDOW_BYTES_FIRST,
 } from './limits.ts';
 import { LinkWriter } from './link-writer.ts';
 import { Outgoing } from './outgoing.ts';
@@ -85,7 +85,9 @@ export class Channel {
   readonly #writer = new LinkWriter(16 * 1024);
   #messageStart = 0;
   #stream = 0;
-  #isBounded = false;
+  #mayBeLost = false;
+  /** Bytes by which short messages are ahead of the pieces that wait, within one piece in either direction. */
+  #leadBytes = 0;
   /** Long messages to be sent; null where all messages keep their order. */
   #outgoing: Outgoing | null = null;
   readonly #pieces = new PieceReader();
@@ -139,10 +141,10 @@ export class Channel {
 
   /**
    * Starts a message: write its payload into the returned writer, then call `end`. Messages of one stream arrive in
-   * order; a long message with stream 0 may be overtaken by any other. A message that `isBounded` by a flow control
-   * of its own, as those of Raft are, is queued only behind far more data.
+   * order; a long message with stream 0 may be overtaken by any other. Messages that `mayBeLost` are those of Raft,
+   * which has a flow control of its own. They are queued only behind far more data.
    */
-  begin(kind: number, stream = 0, isBounded = false): ByteWriter {
+  begin(kind: number, stream = 0, mayBeLost = false): ByteWriter {
     const { version } = this.#options;
     if (version !== undefined && this.peer !== null) {
       if (version.current > this.#toldVersion) this.#tellVersion(version.current);
@@ -150,7 +152,7 @@ export class Channel {
         throw new AssertionFailure(`a message of kind ${kind} is sent at version ${version.current} of the cluster`);
     }
     this.#stream = stream;
-    this.#isBounded = isBounded;
+    this.#mayBeLost = mayBeLost;
     this.#writer.u8(kind);
     this.#messageStart = this.#writer.length;
     this.#writer.u32(0);
@@ -185,7 +187,7 @@ export class Channel {
   #mustQueue(outgoing: Outgoing, bytes: number): boolean {
     if (bytes > WHOLE_BYTES_MAX || outgoing.isBusy(this.#stream)) return true;
     if (bytes <= CONGESTED_WHOLE_BYTES_MAX || this.#stream === 0) return false;
-    if (this.#isBounded) return this.bufferedBytes >= WINDOW_BYTES_FIRST;
+    if (this.#mayBeLost) return this.bufferedBytes >= RAFT_WHOLE_BACKLOG_BYTES_MAX;
     return outgoing.isStalled || this.bufferedBytes >= PIECE_BYTES;
   }
 
@@ -209,19 +211,24 @@ export class Channel {
     writer.patchU32(0, writer.length - FRAME_HEADER_BYTES);
     writer.patchU32(4, crc32Between(writer.memory, FRAME_HEADER_BYTES, writer.length));
     const { connection } = this.#options;
+    if (this.#outgoing?.isEmpty === false) this.#leadBytes = Math.min(PIECE_BYTES, this.#leadBytes + writer.length);
     connection.writeBorrowed(writer.finish());
     writer.reset(SCRATCH_BYTES_KEPT);
     writer.reserve(FRAME_HEADER_BYTES);
   }
 
-  /** Sends pieces only while the connection can pass them on at once: a queue of them would delay short messages. */
+  /**
+   * Sends pieces while the connection can pass them on at once: a queue of them would delay short messages. If short
+   * messages alone fill the link, pieces get an equal share of it.
+   */
   #sendPieces(): void {
     const outgoing = this.#outgoing;
     if (outgoing === null || outgoing.isEmpty || this.#isClosed) return;
     const { connection } = this.#options;
-    while (connection.bufferedBytes < PIECE_BYTES) {
+    while (connection.bufferedBytes < PIECE_BYTES || this.#leadBytes > 0) {
       const piece = outgoing.next(PIECE_HEADROOM_BYTES);
       if (piece === null) return;
+      this.#leadBytes = Math.max(-PIECE_BYTES, this.#leadBytes - piece.count);
       this.#sendPiece(piece);
     }
   }

@@ -10,6 +10,8 @@ export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 64 * 1024;
 export const WHOLE_BYTES_MAX = 64 * 1024;
 /** The same for a message of a stream while the link is congested, so that heartbeats and locks overtake bulk replies. */
 export const CONGESTED_WHOLE_BYTES_MAX = 4 * 1024;
+/** For messages of Raft, a link counts as congested only if this many bytes wait in its connection. */
+export const RAFT_WHOLE_BACKLOG_BYTES_MAX = 1024 * 1024;
 /**
  * Longest piece of longer ones, in bytes: about 1 ms on a fast network. (Half of it costs a leader 10 % more time for a
  * long value.)

@@ -1,10 +1,12 @@
 /**
  * The queue of long messages on one link, and their flow control. On a congested link, a few kilobytes count as long.
  *
- * Messages are interleaved, piece by piece. Messages of one *stream* keep their order, and a short one that must follow
- * a long one waits here; all others may overtake. The number of bytes that are sent but not confirmed is limited by a
- * window. So a slow receiver costs no memory here, and a heartbeat never waits for more than one window. The window
- * depends on the time that pieces queue up on the way: the time until one is confirmed, minus the shortest such time.
+ * Messages of one *stream* keep their order, and a short one that must follow a long one waits here; all others may
+ * overtake. Streams take turns, each with about the bytes of one piece.
+ *
+ * The number of bytes that are sent but not confirmed is limited by a window. So a slow receiver costs no memory here,
+ * and a heartbeat never waits for more than one window. The window depends on the time that pieces queue up on the way:
+ * the time until one is confirmed, minus the shortest such time.
  */
 import type { Clock } from '../base/platform.ts';
 import {
@@ -36,6 +38,8 @@ export class Outgoing {
   /** Streams with something to send, in round-robin order. */
   readonly #streams: OrderedStream[] = [];
   readonly #byId = new Map<number, OrderedStream>();
+  /** Bytes that the first of them has sent in its present turn. */
+  #turnBytes = 0;
   #number = 0;
   #openCount = 0;
   #sentBytes = 0;
@@ -87,16 +91,21 @@ export class Outgoing {
       return null;
     }
     for (let tries = this.#streams.length; tries > 0; tries--) {
-      const stream = this.#streams.shift() as OrderedStream;
+      const stream = this.#streams[0] as OrderedStream;
       if (stream.message === null && this.#openCount >= OPEN_MESSAGES_MAX) {
-        this.#streams.push(stream);
+        this.#endTurn(stream);
         continue;
       }
       const message = stream.message ?? this.#open(stream);
       const piece = message.takePiece(before);
       this.#sentBytes += piece.count;
       this.#inFlight.push({ bytes: this.#sentBytes, atMs: this.#clock.monotonicMs() });
-      this.#rest(stream, message);
+      this.#turnBytes += piece.count;
+      if (message.isSent) {
+        stream.message = null;
+        this.#openCount--;
+      }
+      if (this.#turnBytes >= PIECE_BYTES || !message.isSent || stream.waiting.length === 0) this.#endTurn(stream);
       return piece;
     }
     return null;
@@ -110,17 +119,12 @@ export class Outgoing {
     return stream.message;
   }
 
-  /** Moves the stream to the end of the queue, or removes it if it is empty. */
-  #rest(stream: OrderedStream, message: OutgoingMessage): void {
-    if (message.isSent) {
-      stream.message = null;
-      this.#openCount--;
-      if (stream.waiting.length === 0) {
-        if (stream.id !== 0) this.#byId.delete(stream.id);
-        return;
-      }
-    }
-    this.#streams.push(stream);
+  /** Moves the first stream to the end of the queue, or removes it if it is empty. */
+  #endTurn(stream: OrderedStream): void {
+    this.#turnBytes = 0;
+    this.#streams.shift();
+    if (stream.message !== null || stream.waiting.length > 0) this.#streams.push(stream);
+    else this.#byId.delete(stream.id);
   }
 
   /** The other side has confirmed this many bytes since the link began. Throws KahunaError 'FRAME_MALFORMED'. */

@@ -269,6 +269,27 @@ describe('transport', () => {
     assert.ok(a.transport.isBusy(2, 99));
   });
 
+  it('delivers a long message although short ones fill the link', async () => {
+    const [world, a, b] = await pair(new World(4_096));
+    const long = 'y'.repeat(300_000);
+    for (let step = 0; step < 100 && !b.taken().includes(`1: ${long}`); step++) {
+      for (let i = 0; i < (step === 0 ? 500 : 25); i++) assert.ok(a.send(2, 'x'.repeat(2_000), 1));
+      if (step === 0) assert.ok(a.send(2, long, 2));
+      a.transport.flush();
+      await world.time.pass(10);
+    }
+    assert.ok(!a.transport.isBusy(2, 2));
+  });
+
+  it('gives a queued stream of short messages the same share as one of long messages', async () => {
+    const [world, a, b] = await pair(new World(4_096));
+    assert.ok(a.send(2, 'x'.repeat(2_000_000), 1) && a.send(2, 'y'.repeat(100_000), 2));
+    for (let i = 0; i < 200; i++) assert.ok(a.send(2, 'z'.repeat(2_000), 2));
+    a.transport.flush();
+    await world.time.until(() => b.events.length === 202);
+    assert.match(b.events.at(-1), /^1: x/);
+  });
+
   it('lets short messages overtake many replies of some kilobytes on a slow link', async () => {
     const [world, a, b] = await pair(new World(4_096));
     for (let stream = 1; stream <= 200; stream++) assert.ok(a.send(2, 'x'.repeat(50_000), stream));
