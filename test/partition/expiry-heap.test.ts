@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert';
 import * as fc from 'fast-check';
 import { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
-import { ExpiryHeap } from '../../src/partition/leader/expiry/expiry-heap.ts';
+import { ExpiryHeap, VISITS_PER_STEP } from '../../src/partition/leader/expiry/expiry-heap.ts';
 
 const KEYS = 6;
 
@@ -23,10 +23,12 @@ function expireAt(heap: ExpiryHeap, key: ResidentKey, atMs: number): void {
 
 function drain(heap: ExpiryHeap, nowMs: number): string[] {
   const due: string[] = [];
-  for (let key = heap.takeDue(nowMs); key !== undefined; key = heap.takeDue(nowMs)) {
-    due.push(key.key);
-    key.value = undefined;
-    key.expiresAtMs = 0;
+  while (heap.nextMs <= nowMs) {
+    for (const key of heap.takeDue(nowMs)) {
+      due.push(key.key);
+      key.value = undefined;
+      key.expiresAtMs = 0;
+    }
   }
   return due;
 }
@@ -38,7 +40,7 @@ describe('expiry heap', () => {
       fc.record({ kind: fc.constant('remove' as const), key: fc.nat(KEYS - 1) }),
       fc.record({ kind: fc.constant('drop' as const), key: fc.nat(KEYS - 1) }),
       fc.record({ kind: fc.constant('pass' as const), ms: fc.nat(30) }),
-      fc.record({ kind: fc.constant('compact' as const) }),
+      fc.record({ kind: fc.constant('compact' as const), isLong: fc.boolean() }),
     );
     await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
@@ -53,7 +55,8 @@ describe('expiry heap', () => {
           } else if (one.kind === 'drop') {
             keys[one.key] = new ResidentKey(0, `k${one.key}`);
           } else if (one.kind === 'compact') {
-            fillUp(heap);
+            // The compaction stays unfinished in half of the cases.
+            fillUp(heap, one.isLong ? VISITS_PER_STEP : 1_100);
             heap.compact(0);
           } else {
             nowMs += one.ms;
@@ -91,6 +94,17 @@ describe('expiry heap', () => {
     assert.equal(heap.size, 0);
   });
 
+  it('visits a bounded number of keys at a time, when it compacts and when many expiries were moved', () => {
+    const keys = Array.from({ length: 3 * VISITS_PER_STEP }, (_, i) => new ResidentKey(0, `${i}`));
+    let visits = 0;
+    const get = (_: number, name: string) => (visits++, keys[Number(name)]);
+    const heap = new ExpiryHeap({ get, peek: get, writeBack: () => undefined });
+    for (const atMs of [10, 20]) for (const key of keys) expireAt(heap, key, atMs);
+    assert.deepEqual([heap.compact(0), visits], [false, VISITS_PER_STEP]);
+    assert.deepEqual([[...heap.takeDue(10)], visits], [[], 2 * VISITS_PER_STEP]);
+    assert.equal(drain(heap, 20).length, keys.length);
+  });
+
   it('keeps one node of a key that was loaded many times', () => {
     const keys: ResidentKey[] = [];
     const heap = heapOver(keys);
@@ -101,8 +115,8 @@ describe('expiry heap', () => {
 });
 
 /** Adds nodes of deleted keys. */
-function fillUp(heap: ExpiryHeap): void {
-  for (let i = 0; i < 1_100; i++) {
+function fillUp(heap: ExpiryHeap, count = 1_100): void {
+  for (let i = 0; i < count; i++) {
     expireAt(heap, new ResidentKey(0, `gone${i}`), 1_000_000);
   }
 }

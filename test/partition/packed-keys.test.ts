@@ -139,8 +139,8 @@ describe('packed keys', () => {
     heap.add(set('k', { value: 'v', expiresAtMs: 10 }));
     set('k', { expiresAtMs: 20 });
     packAll();
-    assert.deepEqual([heap.takeDue(15), table.pack(0), heap.nextMs], [undefined, true, 20]);
-    assert.equal(heap.takeDue(20), table.get(0, 'k'));
+    assert.deepEqual([[...heap.takeDue(15)], table.pack(0), heap.nextMs], [[], true, 20]);
+    assert.equal(heap.takeDue(20).next().value, table.get(0, 'k'));
   });
 
   it('do not come back after a flush, and do if it is undone', () => {

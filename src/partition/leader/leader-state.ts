@@ -247,7 +247,7 @@ export class LeaderState implements EvaluationContext {
     if (!this.isOpen) this.view.residents.busy.shrink(appliedIndex);
     if (budget.isExceeded)
       keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
-    this.expiries.heap.compact(this.residentKeys);
+    if (!this.expiries.heap.compact(this.residentKeys)) this.time.wakeAt(0);
   }
 
   // -------------------------------------------------------------------------------------------------------------

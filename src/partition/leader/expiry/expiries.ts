@@ -179,20 +179,17 @@ export class Expiries {
   #deleteDue(): void {
     const { view } = this.#evaluator;
     this.#evaluator.beginInBackground();
-    for (let count = 0; count < EXPIRED_PER_CYCLE_MAX;) {
-      const resident = this.heap.takeDue(view.nowMs);
-      if (resident === undefined) break;
+    let count = 0;
+    for (const resident of this.heap.takeDue(view.nowMs)) {
       // A key that a transaction holds is scheduled again when it is released (local-participants.ts).
-      if (resident.lock?.admits(null, true) === false) {
-        count++;
-        continue;
-      }
+      if (resident.lock?.admits(null, true) === false) continue;
       const before = elementCount(resident);
       // Any number of elements may have expired at once: while the log is full, they wait.
       if (!this.#host.pressure.takesUpkeep && before > 0) this.heap.add(resident, view.nowMs + BACKED_UP_PAUSE_MS);
       else if (view.isOverdue(resident.namespace, resident.key)) this.heap.add(resident, view.nowMs + OVERDUE_PAUSE_MS);
       else if (view.peek(resident.namespace, resident.key) !== undefined) view.changes.dropLapsed(resident, view.nowMs);
       count += resident.value === undefined ? 1 : Math.max(1, before - elementCount(resident));
+      if (count >= EXPIRED_PER_CYCLE_MAX) break;
     }
     if (view.hasChanged) this.#evaluator.keepChanges();
   }
