@@ -3,7 +3,7 @@
  * state that it leaves.
  */
 import { strict as assert } from 'node:assert';
-import { Sweeper } from '../../src/partition/leader/sweeper.ts';
+import { DEAD_MAX, Sweeper } from '../../src/partition/leader/sweeper.ts';
 import { type Swept, SweptKeys } from '../../src/partition/leader/swept-keys.ts';
 import type { ScannedRecord } from '../../src/partition/records/scanned-record.ts';
 import { slotRange } from '../../src/storage/data/keys.ts';
@@ -102,9 +102,9 @@ describe('sweeper', () => {
     assert.deepEqual(await contents(data, range), []);
   });
 
-  it('finds the deleted collections that it could not remember', async () => {
+  it('finds the deleted collections that it could not remember @slow', async () => {
     const leader = await TestLeader.create();
-    const keys = Array.from({ length: 1_100 }, (_, i) => `set ${i}`);
+    const keys = Array.from({ length: DEAD_MAX + 100 }, (_, i) => `set ${i}`);
     for (const name of keys) leader.submit('add', ['SADD', name, 'm'.repeat(1_100)]);
     await leader.settle();
     await minutesOfWalking(leader, 4);
@@ -166,6 +166,21 @@ describe('sweeper', () => {
     const collections = (await contents(snapshot, range)).length / members.length;
     snapshot.release();
     assert.ok(collections < 12, `the elements of ${collections} sets of 60 are stored`);
+  });
+
+  it('keeps up with thousands of small collections that are deleted in a second', async () => {
+    const leader = await TestLeader.create();
+    const keys = Array.from({ length: 100 }, (_, i) => `set ${i}`);
+    for (let step = 0; step < 20; step++) {
+      for (const name of keys) leader.submit('add', ['SADD', name, 'm'.repeat(1_100)]);
+      leader.submit('delete', ['DEL', ...keys]);
+      leader.pass(step === 0 ? 250 : 20);
+      await leader.settle();
+    }
+    const snapshot = leader.data.snapshot();
+    const { length } = await contents(snapshot, leader.range);
+    snapshot.release();
+    assert.ok(length <= 3 * keys.length, `${length} of 2,000 sets are stored`);
   });
 
   it('walks on after a step that has met nothing but deleted keys', async () => {

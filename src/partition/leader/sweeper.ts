@@ -45,13 +45,16 @@ const FIRST_STEP_PAUSES_MAX = 32;
 /** Share of a step's records that must be dead for the next step to follow at once. */
 const DENSE = 0.25;
 /** Deleted collections that are remembered; the walk finds the others. */
-const DEAD_MAX = 1_000;
-/** Deleted collections that one step works on. */
-const DEAD_PER_STEP = 16;
+export const DEAD_MAX = 10_000;
+/** Deleted collections that one step works on if they are small, and how many of them it reads at once. */
+const DEAD_PER_STEP = 256;
+const DEAD_AT_ONCE = 16;
 
 interface DeadCollection {
   readonly id: string;
-  range: RecordRange;
+  readonly slot: Slot;
+  /** Where its next read begins; null before the first. */
+  next: Uint8Array | null;
   readonly index: LogIndex;
 }
 
@@ -114,7 +117,7 @@ export class Sweeper {
     nowMs: number,
   ): void {
     this.#dead.delete(id);
-    if (this.#dead.size < DEAD_MAX) this.#dead.set(id, { id, range: elementRange(slot, id), index });
+    if (this.#dead.size < DEAD_MAX) this.#dead.set(id, { id, slot, next: null, index });
     else this.#walkSoon(nowMs);
     this.#reclaimAtMs = Math.min(this.#reclaimAtMs, nowMs + STEP_PAUSE_MS);
     this.#keys.wakeAt(this.nextMs);
@@ -123,7 +126,9 @@ export class Sweeper {
   /** Starts a step if it is time. */
   tick(nowMs: number): void {
     if (nowMs < this.nextMs || this.#keys.isBusy) return;
-    const step = this.#reclaimDue(nowMs) ?? this.#walkDue(nowMs);
+    // The two kinds of step take turns, because only the walk finds the collections that are not remembered.
+    const walk = this.#walkAtMs < this.#reclaimAtMs ? this.#walkDue(nowMs) : null;
+    const step = walk ?? this.#reclaimDue(nowMs) ?? this.#walkDue(nowMs);
     if (step === null) return;
     this.#isRunning = true;
     step.then(() => {
@@ -132,7 +137,7 @@ export class Sweeper {
     }, this.#keys.readFailed);
   }
 
-  #reclaimDue(nowMs: number): Promise<unknown> | null {
+  #reclaimDue(nowMs: number): Promise<void> | null {
     if (nowMs < this.#reclaimAtMs) return null;
     const { appliedIndex, lastChangeIndex } = this.#keys;
     const due: DeadCollection[] = [];
@@ -141,9 +146,19 @@ export class Sweeper {
       if (due.length === DEAD_PER_STEP || Math.min(dead.index, lastChangeIndex) > appliedIndex) break;
       due.push(dead);
     }
-    if (due.length > 0) return allWhenSettled(due.map((dead) => this.#deleteSome(dead, nowMs)));
+    if (due.length > 0) return this.#reclaim(due, nowMs);
     this.#reclaimAtMs = this.#dead.size === 0 ? Number.POSITIVE_INFINITY : nowMs + STEP_PAUSE_MS;
     return null;
+  }
+
+  /** Deletes a page of each collection, until that has taken as many records as DEAD_AT_ONCE full pages. */
+  async #reclaim(due: DeadCollection[], nowMs: number): Promise<void> {
+    this.#reclaimAtMs = nowMs;
+    let leftCount = DEAD_AT_ONCE * RECORDS_PER_STEP;
+    while (due.length > 0 && leftCount > 0 && !this.#keys.isOver && !this.#keys.isBusy) {
+      const counts = await allWhenSettled(due.splice(0, DEAD_AT_ONCE).map((dead) => this.#deleteSome(dead, nowMs)));
+      for (const count of counts) leftCount -= count;
+    }
   }
 
   #walkDue(nowMs: number): Promise<void> | null {
@@ -160,15 +175,18 @@ export class Sweeper {
     return !findsExpired || (!this.#hasSkippedExpiry && this.#lastingAt === appliedIndex);
   }
 
-  async #deleteSome(dead: DeadCollection, nowMs: number): Promise<void> {
-    const { records, next } = await this.#read(dead.range, true);
+  /** Returns the number of records that it has read. */
+  async #deleteSome(dead: DeadCollection, nowMs: number): Promise<number> {
+    const { start, end } = elementRange(dead.slot, dead.id);
+    const { records, next } = await this.#read({ start: dead.next ?? start, end }, true);
     // A newer entry for the collection waits until LevelDB has all of its elements.
-    if (this.#keys.isOver || this.#keys.isBusy || this.#dead.get(dead.id) !== dead) return;
+    if (this.#keys.isOver || this.#keys.isBusy || this.#dead.get(dead.id) !== dead) return records.length;
     const swept = records.length === 0 ? null : this.#keys.sweep(records);
     if (swept?.areLasting === false) this.#walkSoon(nowMs);
     // If the sweep deletes nothing, the collection still exists, because its deletion was undone.
-    if (swept?.count !== 0 && next !== undefined) dead.range = { start: next, end: dead.range.end };
+    if (swept?.count !== 0 && next !== undefined) dead.next = next;
     else this.#dead.delete(dead.id);
+    return records.length;
   }
 
   async #walk(nowMs: number): Promise<void> {
