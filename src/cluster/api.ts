@@ -77,7 +77,8 @@ export interface Publisher {
 export interface PubSub {
   /** Registers the subscribers of this node. */
   attach(subscribers: Subscribers): void;
-  publish(publication: Publication, publisher: Publisher): void;
+  /** A slow node causes a refusal, unless the message belongs to a committed transaction. */
+  publish(publication: Publication, publisher: Publisher, isCommitted?: boolean): void;
   /** For the messages of a committed transaction, which cannot be refused. */
   publishAll(publications: readonly Publication[]): void;
   /**
@@ -405,6 +406,8 @@ export interface ScriptCatalogReport {
 
 export interface ScriptCatalog {
   readonly report: ScriptCatalogReport;
+  /** True if the remaining room is reserved for SCRIPT LOAD. EVAL then runs its body without storing it. */
+  readonly isNearlyFull: boolean;
   /** From this node's copy, which may lack recent scripts (see `find`). */
   get(sha: string): Buffer | undefined;
   /** Also asks the leader of the catalogue if this node's copy lacks the script. */

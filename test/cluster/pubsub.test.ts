@@ -198,7 +198,7 @@ describe('a message', () => {
     world.deliver(2);
     assert.deepEqual(world.node(3).listeners.heard, []);
     // What was committed with a transaction cannot be refused.
-    world.node(1).pubsub.publishAll([publication('m')]);
+    world.node(1).pubsub.publish(publication('m'), { complete: () => undefined }, true);
     world.deliver(2);
     assert.deepEqual(world.node(3).listeners.heard, ['c m']);
     world.node(1).pubsub.publishAll([publication(large), publication(large), publication('n')]);

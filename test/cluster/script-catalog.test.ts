@@ -64,6 +64,14 @@ describe('the catalogue of scripts', () => {
     assert.equal(scripts.get(sha), undefined);
   });
 
+  it('is nearly full well before it refuses scripts', () => {
+    const group = new Group();
+    const scripts = new ReplicatedScripts(emptyReader, group);
+    assert.equal(scripts.isNearlyFull, false);
+    group.state = () => ({ flushedAt: [0], keyCounts: [90_000] });
+    assert.equal(scripts.isNearlyFull, true);
+  });
+
   it('remembers at most 32 MB of them', async () => {
     const scripts = new ReplicatedScripts(emptyReader, new Group());
     const shas: string[] = [];

@@ -263,7 +263,10 @@ describe('PUBLISH', () => {
   it('in MULTI is not refused because of a slow node', async () => {
     const { world, subscriber, publisher } = await pair();
     await subscriber.send('SUBSCRIBE a');
-    world.cluster.pubsub.publish = (_, { complete }) => complete(new ErrorReply('TRYAGAIN slow'));
+    const { pubsub } = world.cluster;
+    const publish = pubsub.publish.bind(pubsub);
+    pubsub.publish = (message, to, isCommitted) =>
+      isCommitted ? publish(message, to) : to.complete(new ErrorReply('TRYAGAIN slow'));
     assert.match(await publisher.send('MULTI', 'DEL k', 'PUBLISH a 1', 'EXEC'), /\*2\r\n:0\r\n:1\r\n$/);
     assert.equal(short(subscriber.take()), '*3 message a 1');
   });

@@ -51,6 +51,15 @@ describe('scripts at the entry node', () => {
     assert.equal(await client.error('SCRIPT', 'KILL'), 'NOTBUSY No scripts in execution right now.');
   });
 
+  it('EVAL leaves the last room in the catalogue to SCRIPT LOAD', async () => {
+    const world = await createWorld();
+    const client = await world.connect();
+    world.cluster.scripts.isNearlyFull = true;
+    assert.equal(plain(await client.call('EVAL', 'return 1', '0')), 'ran return 1');
+    await client.call('SCRIPT', 'LOAD', 'return 2');
+    assert.deepEqual(await client.call('SCRIPT', 'EXISTS', sha1('return 1'), sha1('return 2')), [0, 1]);
+  });
+
   it('SCRIPT SHOW returns a script, also one that has not reached this node yet', async () => {
     const world = await createWorld();
     const client = await world.connect();

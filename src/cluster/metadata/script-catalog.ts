@@ -24,6 +24,8 @@ const SCRIPTS_FULL = new ErrorReply(
 
 /** Maximum number of scripts in the cluster. */
 const SCRIPTS_MAX = 100_000;
+/** An application that generates the bodies of EVAL must not keep others from loading scripts. */
+const NEARLY_FULL_COUNT = 90_000;
 /** Maximum number of scripts in a node's memory, and their total size in bytes; others are read from disk. */
 const CACHED_BODIES_MAX = 1_000;
 const CACHED_BYTES_MAX = 32 * 1024 * 1024;
@@ -100,6 +102,10 @@ export class ReplicatedScripts implements ScriptCatalog {
 
   get report(): ScriptCatalogReport {
     return { count: this.#group.state()?.keyCounts[NAMESPACE] ?? 0, memoryBytes: this.#bodiesBytes };
+  }
+
+  get isNearlyFull(): boolean {
+    return this.report.count >= NEARLY_FULL_COUNT;
   }
 
   /** Commit timestamp of the last flush that this node has applied. */

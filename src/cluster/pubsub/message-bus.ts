@@ -92,7 +92,7 @@ interface Peer {
   isAnswering: boolean;
   untakenBytes: number;
   /** It counts as answering again if it consumes these bytes by this monotonic time. */
-  catchUp: { bytes: number; readonly byMs: number };
+  trial: { bytes: number; readonly byMs: number };
 }
 
 export class MessageBus implements PubSub {
@@ -120,7 +120,7 @@ export class MessageBus implements PubSub {
       messenger.send(from, TAKEN, { id, receivers: 0, bytes: 0 });
     });
     messenger.onLinkUp((node) => {
-      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0, catchUp: { bytes: 0, byMs: 0 } }];
+      this.#peers = [...this.#peers, { node, isAnswering: false, untakenBytes: 0, trial: { bytes: 0, byMs: 0 } }];
       messenger.send(node, TAKEN, { id: 0, receivers: 0, bytes: 0 });
       messenger.send(node, EVENT_DEMAND, { id: 0, bits: eventDemand.bitsOf(self) });
     });
@@ -144,13 +144,13 @@ export class MessageBus implements PubSub {
     return this.#queries.counts(of, names);
   }
 
-  publish(publication: Publication, publisher: Publisher): void {
+  publish(publication: Publication, publisher: Publisher, isCommitted = false): void {
     if (this.#backlog.length > 0) this.#catchUp();
     if (this.#peers.length === 0) {
       publisher.complete(this.#subscribers.deliver(publication));
       return;
     }
-    if (this.#peers.some(({ untakenBytes }) => untakenBytes > UNTAKEN_BYTES_MAX)) {
+    if (!isCommitted && this.#peers.some(({ untakenBytes }) => untakenBytes > UNTAKEN_BYTES_MAX)) {
       publisher.complete(SLOW_NODE);
       return;
     }
@@ -230,8 +230,7 @@ export class MessageBus implements PubSub {
     for (const publication of publications) {
       for (const peer of this.#peers) {
         if (isKeyEvent(publication) && !this.#mayWant(peer.node, publication)) continue;
-        if (peer.untakenBytes <= 2 * UNTAKEN_BYTES_MAX) this.#send(peer, { id: 0, publication }, null);
-        else this.#drop(peer);
+        this.#send(peer, { id: 0, publication }, null);
       }
       this.#deliver(publication);
     }
@@ -258,12 +257,12 @@ export class MessageBus implements PubSub {
     await Promise.all(this.#peers.map(({ node }) => this.#calls.call(node, EVENT_DEMAND, demand, ANSWER_MS)));
   }
 
-  #drop({ node }: Peer): void {
-    if (this.dropped++ === 0) this.#host.log.warn('a slow node misses published messages', { node });
-  }
-
   /** Returns true if the caller will get the outcome. */
   #send(peer: Peer, sent: s.Infer<typeof PUBLICATION.schema>, caller: Caller<Taken> | null): boolean {
+    if (peer.untakenBytes > 2 * UNTAKEN_BYTES_MAX) {
+      if (this.dropped++ === 0) this.#host.log.warn('a slow node misses published messages', { node: peer.node });
+      return false;
+    }
     const isAwaited = caller !== null && peer.isAnswering;
     const isSent = isAwaited
       ? this.#calls.start(peer.node, PUBLICATION, sent, caller)
@@ -284,9 +283,9 @@ export class MessageBus implements PubSub {
     peer.untakenBytes = Math.max(0, peer.untakenBytes - bytes);
     if (peer.isAnswering) return;
     const nowMs = this.#host.messenger.platform.clock.monotonicMs();
-    if (nowMs < peer.catchUp.byMs) peer.catchUp.bytes -= bytes;
-    else peer.catchUp = { bytes: peer.untakenBytes, byMs: nowMs + ANSWER_MS };
-    peer.isAnswering = peer.catchUp.bytes <= 0;
+    if (nowMs < peer.trial.byMs) peer.trial.bytes -= bytes;
+    else peer.trial = { bytes: peer.untakenBytes, byMs: nowMs + ANSWER_MS };
+    peer.isAnswering = peer.trial.bytes <= 0;
   }
 
   /** Publishers do not wait for this node until it keeps up. */

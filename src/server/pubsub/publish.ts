@@ -35,14 +35,7 @@ export function publish(
   const publication = publicationOf(argv, isSharded);
   const { openTransaction } = session;
   if (openTransaction !== null) return openTransaction.publish(publication) ?? subscribers.countFor(publication);
-  if (session.isInExec) {
-    return new Promise<Reply>((complete) => cluster.pubsub.publish(publication, { complete })).then((reply) => {
-      if (typeof reply === 'number') return reply;
-      // The transaction has committed, so a slow node must not keep its message from the others.
-      cluster.pubsub.publishAll([publication]);
-      return subscribers.countFor(publication);
-    });
-  }
+  if (session.isInExec) return new Promise((complete) => cluster.pubsub.publish(publication, { complete }, true));
   const work = new PublishWork(session, mustExist(session.lastEntry, 'PUBLISH is the command being run'), argv);
   session.appendWork(work);
   cluster.pubsub.publish(publication, work);
