@@ -292,6 +292,10 @@ export class MemoryView implements View {
   }
 
   /** Copies the collection for each change, so that copies of the maps keep their content. */
+  isLoadable(): boolean {
+    return true;
+  }
+
   expiredCount(namespace: Namespace, key: string): number {
     return this.allElements(namespace, key).endedCount(this.endedUntilMs);
   }

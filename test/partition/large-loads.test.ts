@@ -40,6 +40,90 @@ describe('a long removal from a list that is not in memory', () => {
   }
 });
 
+describe('a removal of more than 10,000 elements that are not in memory', () => {
+  async function leaderWithLong(type) {
+    const leader = await TestLeader.create();
+    const numbers = Array.from({ length: 40_000 }, (_, i) => String(i + 1));
+    if (type === 'list') await leader.ask('RPUSH', 'k', ...numbers);
+    else
+      leader.submitTransaction(
+        'add',
+        numbers.map((id) => ['XADD', 'k', id, 'f', 'v']),
+      );
+    await leader.settle();
+    leader.begin();
+    return leader;
+  }
+
+  it('lets other requests pass if the list fits into memory', async () => {
+    const leader = await leaderWithLong('list');
+    leader.pauses = () => true;
+    leader.submit('trim', ['LTRIM', 'k', '12000', '-1']);
+    await untilAnswered(leader, 1);
+    assert.ok(collectionOf(leader, 'k').isFullyLoaded, 'only such a list is trimmed on a copy');
+  });
+
+  it('loads only these elements of a stream that does not fit', async () => {
+    const leader = await leaderWithLong('stream');
+    await leader.ask('XLEN', 'k');
+    leader.budget.loadBytesMax = 0.8 * collectionOf(leader, 'k').completeBytes;
+    assert.equal(await leader.ask('XTRIM', 'k', 'MAXLEN', '28000'), ':12000');
+  });
+});
+
+describe('many requests for data that is not in memory', () => {
+  it('load a lock with many holders once', async () => {
+    const leader = await TestLeader.create();
+    const acquire = (i) => ['KAHUNA.LOCK', 'ACQUIRE', 'l', `owner ${i}`, 'PX', '100000', 'SHARED'];
+    for (let i = 0; i < 300; i++) assert.match(await leader.ask(...acquire(i)), /^:/);
+    leader.begin();
+    const { reader } = leader;
+    const read = reader.readLongKey.bind(reader);
+    let readCount = 0;
+    reader.readLongKey = (...args) => (readCount++, read(...args));
+    for (let i = 0; i < 20; i++) leader.submit(`again ${i}`, acquire(i));
+    await untilAnswered(leader, 20);
+    assert.equal(readCount, 1);
+  });
+
+  it('take few rounds if they are the reads of one transaction', async () => {
+    const leader = await TestLeader.create();
+    const keys = Array.from({ length: 1_100 }, (_, i) => `h${i}`);
+    for (const key of keys) leader.submit('fill', ['HSET', key, key, 'v'.repeat(1_100)]);
+    await leader.settle();
+    leader.begin();
+    leader.answers.length = 0;
+    leader.submitTransaction(
+      'exec',
+      keys.map((key) => ['HKEYS', key]),
+    );
+    await untilAnswered(leader, 1);
+    assert.deepEqual(
+      leader.replies.get('exec'),
+      keys.map((key) => [key]),
+    );
+  });
+
+  it('wait until a collection that has filled the memory is unloaded', async () => {
+    const leader = await leaderWith(['l'], 'list');
+    await leader.ask('RPUSH', 'l', ...Array.from({ length: MEMBER_COUNT }, () => 'x'.repeat(100)));
+    leader.begin();
+    await leader.ask('LRANGE', 'l', '5000', '9000');
+    const resident = leader.leaderState.view.residents.get(0, 'l');
+    // It stands for a load that is under way.
+    resident.pinCount++;
+    leader.budget.limitBytes = leader.budget.overfullBytes = 100_000;
+    leader.submit('next', ['LRANGE', 'l', '0', '1999']);
+    await leader.settle();
+    assert.deepEqual([leader.answers, resident.pinCount], [[], 1]);
+    resident.pinCount--;
+    leader.pass(100);
+    await untilAnswered(leader, 1);
+    assert.match(leader.answers[0], /^next: \*2000 /);
+    assert.notEqual(collectionOf(leader, 'l'), resident.value);
+  });
+});
+
 describe('a scan of a collection that is not in memory', () => {
   /** Repeats the chosen pages of a whole scan in one transaction, at a leader that has nothing in memory. */
   async function scanAtOnce(choose) {

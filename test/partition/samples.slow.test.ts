@@ -70,6 +70,12 @@ describe('a collection that is not in memory', () => {
     assert.deepEqual([...popped, ...(await listOf(leader, 'SMEMBERS', 's'))].sort(), members(3_000).sort());
   });
 
+  it('goes on with samples if it is too large to be loaded', async () => {
+    const leader = await leaderWithSet(3_000);
+    leader.budget.loadBytesMax = 100_000;
+    for (let i = 0; i < 150; i++) assert.match(await leader.ask('SPOP', 's', '5'), /^\*5 /);
+  });
+
   it('serves a transaction that draws many times in few rounds', async () => {
     const leader = await leaderWithSet(10_000);
     const job = leader.submitTransaction(

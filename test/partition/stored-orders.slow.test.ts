@@ -210,6 +210,32 @@ describe('sorted sets with a stored order', () => {
     await assertRanksAreCheap(leader, 3_001);
   });
 
+  it('give up a long range although they are too large to be loaded', async () => {
+    const leader = await createLeader();
+    for (let at = 0; at < 60_000; at += 500) await leader.ask('ZADD', 'z', ...membersFrom(at, at + 500));
+    await leader.settle();
+    leader.budget.loadBytesMax = 6_000_000;
+    const askCold = async (line: string) => {
+      leader.begin();
+      leader.submit(line, line.split(' '));
+      for (let round = 0; round < 500 && !leader.replies.has(line); round++) await leader.settle();
+      return leader.replies.get(line);
+    };
+    assert.match((await askCold('ZRANGE z 0 -1')).text, /^ERR the request needs more/);
+    assert.ok(await askCold('ZRANGESTORE copy z 700 21000'));
+    assert.deepEqual(await askCold('ZMSCORE copy m699 m700 m10699 m10700 m21000 m21001').then((r) => r.map(Boolean)), [
+      false,
+      true,
+      true,
+      true,
+      true,
+      false,
+    ]);
+    assert.equal(await askCold('ZCARD copy'), 20_301);
+    assert.equal(await askCold('ZREMRANGEBYSCORE z -inf 12000'), 12_001);
+    assert.deepEqual(await askCold('ZRANGE z 0 0'), ['m12001']);
+  });
+
   it('are deleted at any time while their order is stored', async () => {
     const members = Array.from({ length: 300 }, (_, i) => [String(i), `m${i}`]).flat();
     const leader = await createLeader();

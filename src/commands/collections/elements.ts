@@ -205,6 +205,12 @@ export class Elements {
     return this.#value instanceof LargeCollection && this.#value.isFullyLoaded ? this.#value : null;
   }
 
+  /** False if it is too large to be brought into memory as a whole. */
+  get isLoadable(): boolean {
+    const value = this.#value;
+    return !(value instanceof LargeCollection) || value.isFullyLoaded || this.#view.isLoadable(value);
+  }
+
   /** All elements, in the order in which they were added as long as there are few. */
   all(): ElementList {
     const value = this.#value;
@@ -215,7 +221,8 @@ export class Elements {
   /** Elements from which to draw that many different ones: all, or a random subset that has more than that. */
   candidates(drawCount: number): ElementList {
     const value = this.#value;
-    if (!(value instanceof LargeCollection) || !isWorthSampling(value, { drawCount })) return this.all();
+    if (!(value instanceof LargeCollection) || !isWorthSampling(value, { drawCount }, this.isLoadable))
+      return this.all();
     const large = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { drawCount });
     if (large.isFullyLoaded) return this.all();
     const nowMs = this.#endedUntil(large);
@@ -302,11 +309,19 @@ export class Elements {
   /** Members by their ranks, up to, not including, `to`. */
   membersAt(from: number, to: number): readonly (readonly [name: string, payload: string])[] {
     if (from >= to) return [];
+    const members = this.loadMembersAt(from, to);
+    return this.partOfOrder(members)?.slice(members.count - (to - from)) ?? [];
+  }
+
+  /** Returns the loaded range, which begins with the block of the first member. */
+  loadMembersAt(from: number, to: number): WantedRange {
+    const { namespace, key } = this.#keyRef;
     const block = this.#orderCounts().blockWith(from);
-    const { from: start, before } = block;
     // This splits the block if it is too large.
-    this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { members: { ...block, isAll: true } });
-    return this.partOfOrder({ from: start, to: NAMES_END, count: to - before })?.slice(from - before) ?? [];
+    this.#view.allElements(namespace, key, { members: { ...block, isAll: true } });
+    const members = { from: block.from, to: NAMES_END, count: to - block.before };
+    this.#view.allElements(namespace, key, { members });
+    return members;
   }
 
   #orderCounts(): OrderCounts {

@@ -9,12 +9,12 @@ const RANGE_MAX = 10_000;
 const RANGE_SHARE_MAX = 1 / 8;
 
 /**
- * A large collection with the wanted elements in memory. If they are a large share of it, it is fully loaded: that
- * costs only a few times as much, and lets the command be detached.
+ * A large collection with the wanted elements in memory. If they are a large share of it, it is fully loaded if
+ * possible: that costs only a few times as much, and lets the command be detached.
  */
 export function loadRange(elements: Elements, wanted: WantedRange): LargeCollection {
   const countMax = Math.max(RANGE_MAX, Math.floor(elements.heldCount * RANGE_SHARE_MAX));
-  if (wanted.count <= countMax) return elements.ranged(wanted);
+  if (wanted.count <= countMax || !elements.isLoadable) return elements.ranged(wanted);
   const collection = elements.ranged({ ...wanted, count: countMax + 1 });
   const { first, end } = collection.indexRangeOf(wanted);
   return end - first <= countMax ? collection : elements.large();

@@ -94,7 +94,7 @@ export function sortedSetEncoding({ state }: Pick<Elements, 'state'>): string {
 // ---------------------------------------------------------------------------------------------------------------
 // Members in order
 
-/** If more members than this are needed near an order key, the sorted set is fully loaded instead. */
+/** If more members than this are needed near an order key, the sorted set is fully loaded if possible. */
 const NEAR_MAX = 10_000;
 /** Up to this many members are read directly rather than located by counting. */
 const NEAR_COUNTED_MAX = 100;
@@ -127,13 +127,24 @@ export function* membersIn(
   const counted = countedRanks(zset, range);
   if (counted !== null) {
     const { from, to } = limited(counted, limit, isReverse);
-    if (to - from <= NEAR_MAX) {
-      const found = zset.membersAt(from, to).map(memberOf);
-      return { tree: yield* sorted(found), ranks: { from: 0, to: found.length } };
-    }
+    const found = to - from <= NEAR_MAX || !zset.isLoadable ? yield* membersAt(zset, { from, to }) : null;
+    if (found !== null) return { tree: yield* sorted(found), ranks: { from: 0, to: found.length } };
   }
   const all = yield* membersInOrder(zset);
   return { tree: all, ranks: limited(range.ranks(all), limit, isReverse) };
+}
+
+/** Null if the sorted set has become fully loaded during a pause. */
+function* membersAt(zset: Elements, { from, to }: RankRange): InSteps<readonly Member[] | null> {
+  // One load brings all of them, because each load makes the command start again.
+  if (to - from > NEAR_MAX) zset.loadMembersAt(from, to);
+  const found: Member[] = [];
+  for (let at = from; at < to; at += NEAR_MAX) {
+    if (at > from) yield;
+    if (!zset.countMembers()) return null;
+    found.push(...zset.membersAt(at, Math.min(to, at + NEAR_MAX)).map(memberOf));
+  }
+  return found;
 }
 
 /** The members that `finder` selects, if they are so few that it is cheaper to read them than to find their ranks. */

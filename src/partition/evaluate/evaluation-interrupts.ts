@@ -32,6 +32,15 @@ export interface ReleaseNeed {
   readonly isForAll: boolean;
 }
 
+/** Elements of a large collection; all of them if `wanted` is null. */
+export interface ElementsNeed {
+  readonly kind: 'elements';
+  readonly name: KeyName;
+  readonly wanted: WantedElements | null;
+  /** What the following commands of the request need from other collections. */
+  readonly later?: readonly ElementsNeed[];
+}
+
 /** Data must be read from the store. */
 export type DataNeed =
   /** Records that must be prefetched (stored/cold-reads.ts). */
@@ -40,8 +49,7 @@ export type DataNeed =
   | { readonly kind: 'key'; readonly name: KeyName }
   /** Pages of a long string. */
   | { readonly kind: 'pages'; readonly name: KeyName; readonly bytes: ByteRange }
-  /** Elements of a large collection; all of them if `wanted` is null. */
-  | { readonly kind: 'elements'; readonly name: KeyName; readonly wanted: WantedElements | null }
+  | ElementsNeed
   /** Any other data. `read` keeps its result for the next evaluation of the job. */
   | { readonly kind: 'read'; readonly read: (job: Job) => Promise<void> };
 

@@ -472,6 +472,10 @@ export class EvaluationView implements View {
     return this.#elements.all(this.#present(namespace, key), wanted);
   }
 
+  isLoadable(collection: LargeCollection): boolean {
+    return this.#budget.mayLoad(collection);
+  }
+
   expiredCount(namespace: Namespace, key: string): number {
     const { value } = this.#present(namespace, key);
     if (value instanceof LargeCollection && !value.isFullyLoaded) {

@@ -10,11 +10,11 @@ import { type Call, runOrSuspend, type TransactionCalls } from '../../commands/f
 import { mustAdmit } from '../../commands/framework/capacity.ts';
 import type { DataCommand } from '../../commands/framework/spec.ts';
 import { takeSteps, Unfinished } from '../../commands/framework/steps.ts';
-import type { Savepoint, View } from '../../commands/framework/view.ts';
+import { NotResident, type Savepoint, type View } from '../../commands/framework/view.ts';
 import { AbsentKeys, runNotingAbsence } from '../../commands/locks/absent-keys.ts';
 import { guardSpec, recording } from '../../commands/once/once.ts';
 import { NULL_ARRAY, type Reply, ReplyError } from '../../resp/reply.ts';
-import { isSuspend } from './evaluation-interrupts.ts';
+import { type ElementsNeed, isSuspend, Suspend } from './evaluation-interrupts.ts';
 
 type RunCommand = (command: DataCommand) => Reply;
 
@@ -60,12 +60,40 @@ function* transactionSteps(view: View, args: Args, { watched, calls }: Transacti
       }
       replies.push(reply instanceof Unfinished ? yield* reply.steps : reply);
     } catch (thrown) {
+      if (isSuspend(thrown, 'elements') && call.command.isReadonly)
+        throw new Suspend({
+          ...thrown.need,
+          later: laterNeeds(view, args, thrown.need, calls.slice(from + replies.length + 1)),
+        });
       replies.push(replyOfFailure(view, savepoint, thrown));
     }
     view.afterCall?.();
     size.addItem(replies.at(-1) ?? null);
   }
   return replies;
+}
+
+/**
+ * Tries the reads that follow a suspended one, until the slice ends. Otherwise a transaction that reads many cold
+ * collections would start again for each, which takes quadratic time.
+ */
+function laterNeeds(view: View, args: Args, first: ElementsNeed, calls: readonly Call[]): readonly ElementsNeed[] {
+  const byKey = new Map<string, ElementsNeed>();
+  const add = (need: ElementsNeed): unknown => byKey.getOrInsert(`${need.name.namespace} ${need.name.key}`, need);
+  add(first);
+  for (const call of calls) {
+    const { isReadonly, script, allKeys } = call.command;
+    if (!isReadonly || script !== null || allKeys !== null || view.isPauseDue) break;
+    try {
+      const reply = runCall(view, args, call);
+      if (reply instanceof Unfinished) reply.steps.return(null);
+    } catch (thrown) {
+      if (isSuspend(thrown, 'elements')) add(thrown.need);
+      else if (thrown instanceof NotResident || thrown instanceof ReplyError) break;
+      else throw thrown;
+    }
+  }
+  return [...byKey.values()].slice(1);
 }
 
 /** Starts one of several commands of a request. */

@@ -14,22 +14,22 @@ import { bareId } from '../../base/subrecord-ids.ts';
 import type { ElementPage, WantedElements } from '../../commands/framework/view.ts';
 import { KahunaError } from '../../base/errors.ts';
 import { loadTooLarge, tryAgain, WRONG_PARTITION } from '../../resp/errors.ts';
-import { INDEXED_BYTES, LargeCollection } from '../../values/collections/large.ts';
+import { LargeCollection } from '../../values/collections/large.ts';
 import { type PartialTable, RANGES_MAX, type WantedRange } from '../../values/collections/name-ranges.ts';
 import { isWorthSampling, type Sample, sampleSize, type WantedSample } from '../../values/collections/samples.ts';
 import { scoreIndexOf } from '../../values/collections/score-index.ts';
 import { mayOrderPart, NO_ORDER, partialOrderOf } from '../../values/collections/stored-order.ts';
-import { isSorted } from '../../values/collections/types.ts';
 import { unloadedBytes } from '../../values/memory.ts';
 import { ALL_PENDING } from '../../values/streams/pending-order.ts';
 import { ALL_BYTES, type ByteRange, isPartialString, pagesIdOf } from '../../values/string.ts';
 import { PageDecoder } from '../../values/string-descriptor.ts';
-import { type DataNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
+import { type DataNeed, type ElementsNeed, WrongPartition } from '../evaluate/evaluation-interrupts.ts';
 import type { Job } from '../evaluate/job.ts';
 import type { ReadResults } from '../evaluate/read-results.ts';
 import { Pins } from '../evaluate/cache/pins.ts';
+import { SHORT_SHARE } from '../evaluate/cache/running-reads.ts';
 import type { ResidentKey } from '../evaluate/cache/resident-key.ts';
-import { LOAD_ROUNDS_MAX } from '../limits.ts';
+import { APPLY_EARLY_BYTES, LOAD_ROUNDS_MAX } from '../limits.ts';
 import { type ElementSource, readElements, readMembers, readRange, readSample } from '../records/element-reads.ts';
 import { PAGES_PER_STEP } from '../records/record-reader.ts';
 import { TimedRead } from '../../storage/data/timed-read.ts';
@@ -112,7 +112,7 @@ export class DiskReads implements JobHolder {
       case 'pages':
         return this.#loadPages(need.name, need.bytes, job);
       case 'elements':
-        return this.#loadElements(need.name, need.wanted, job);
+        return this.#loadCollections(need, job);
       case 'read':
         // The data that it waits for may still be in the open batch.
         this.#parts.answers.endDeferral();
@@ -145,17 +145,19 @@ export class DiskReads implements JobHolder {
   /** Loads a long value. It stays in memory until the job is done. */
   async #loadKey({ namespace, key }: KeyName, job: Job): Promise<void> {
     const { evaluator, waitTable } = this.#parts;
-    const loaded = await this.#host.reader.readLongKey(namespace, key, () => evaluator.isOver);
-    if (evaluator.isOver) return;
-    const { residents, namespaces, stored } = evaluator.view;
-    // The key may have been changed during the read.
-    if (residents.get(namespace, key) === undefined) {
-      if (loaded === undefined || loaded.timestamp <= namespaces.flushedAt(namespace)) return;
-      stored.admit(namespace, key, loaded.value, loaded);
-    }
-    const resident = residents.get(namespace, key);
+    await this.#once(`key ${namespace} ${key}`, () => this.#readKey({ namespace, key }));
+    const resident = evaluator.view.residents.get(namespace, key);
     if (waitTable.isSuspended(job) && resident !== undefined)
       this.#pins.pin(job, resident, this.#host.budget.limitBytes);
+  }
+
+  async #readKey({ namespace, key }: KeyName): Promise<void> {
+    const { evaluator } = this.#parts;
+    const loaded = await this.#host.reader.readLongKey(namespace, key, () => evaluator.isOver);
+    const { residents, namespaces, stored } = evaluator.view;
+    // The key may have been changed during the read.
+    if (evaluator.isOver || loaded === undefined || residents.get(namespace, key) !== undefined) return;
+    if (loaded.timestamp > namespaces.flushedAt(namespace)) stored.admit(namespace, key, loaded.value, loaded);
   }
 
   /** Loads pages of a long string, which stay in memory until the job is done. */
@@ -198,6 +200,40 @@ export class DiskReads implements JobHolder {
       reader.readPages(resident, value, missing, decoder);
       evaluator.view.residents.charge(resident);
     }
+  }
+
+  /** The loads follow each other, so that each knows how much memory the job has left. */
+  async #loadCollections(need: ElementsNeed, job: Job): Promise<void> {
+    const { evaluator, waitTable, scheduler } = this.#parts;
+    const collectionAt = ({ name }: ElementsNeed): unknown =>
+      evaluator.view.residents.get(name.namespace, name.key)?.value;
+    const first = collectionAt(need);
+    // The job asks for what it needs then.
+    if (this.#mustLetUnload(first, job))
+      return scheduler.run(
+        stalledWhile(
+          () => waitTable.isSuspended(job) && collectionAt(need) === first && this.#mustLetUnload(first, job),
+        ),
+      );
+    // A range of a stored order is left out, because the collection may give that order up meanwhile.
+    const later = (need.later ?? [])
+      .map((one) => ({ ...one, collection: collectionAt(one) }))
+      .filter(({ collection }) => collection instanceof LargeCollection && collection.storedOrder === null);
+    await this.#loadElements(need.name, need.wanted, job);
+    for (const one of later) {
+      if (evaluator.isOver || !waitTable.isSuspended(job)) return;
+      if (collectionAt(one) === one.collection) await this.#loadElements(one.name, one.wanted, job);
+    }
+  }
+
+  /**
+   * Loads that overlap keep a collection pinned, so it would grow until the process ends. Jobs that others may wait for
+   * go on: the steps of transactions, and those that have pins.
+   */
+  #mustLetUnload(value: unknown, job: Job): boolean {
+    const { budget } = this.#host;
+    if (!budget.isOverfull || !(value instanceof LargeCollection) || job.isStep || this.#pins.has(job)) return false;
+    return !value.isFullyLoaded && value.memoryBytes > Math.max(APPLY_EARLY_BYTES, SHORT_SHARE * budget.limitBytes);
   }
 
   /** Brings all elements of a collection into memory, or the subset that is wanted. */
@@ -288,7 +324,8 @@ export class DiskReads implements JobHolder {
     round: number,
   ): Promise<void> {
     const sampleCount = 2 ** round;
-    if (!isWorthSampling(collection, wanted, sampleCount)) return this.#loadAll(source, collection);
+    const isLoadable = this.#host.budget.mayLoad(collection);
+    if (!isWorthSampling(collection, wanted, isLoadable, sampleCount)) return this.#loadAll(source, collection);
     const samples: Sample[] = [];
     while (samples.length < sampleCount && !source.isOver())
       samples.push(
@@ -298,10 +335,8 @@ export class DiskReads implements JobHolder {
   }
 
   async #loadAll(source: ElementLoad, collection: LargeCollection): Promise<void> {
-    // The load sets NO_ORDER, which counts as an index except in lists and streams. If the load ended early, a sorted
-    // set would serve no range.
-    const getsIndex = collection.index === null && !isSorted(collection.type);
-    source.expect(collection.fullyLoadedBytes + (getsIndex ? collection.count * INDEXED_BYTES : 0));
+    // The load sets NO_ORDER. If it ended early, a sorted set would serve no range.
+    source.expect(collection.completeBytes);
     if (!source.isTooLarge) await this.#once(collection, () => this.#complete(source, collection));
   }
 
@@ -386,10 +421,13 @@ export class DiskReads implements JobHolder {
 
   /** The job is done: releases its data. */
   finish(job: Job): void {
-    this.#pins.release(job);
-    this.#readAhead.delete(job);
+    this.unpin(job);
     this.#parts.results.finish(job);
   }
+}
+
+function* stalledWhile(isStalled: () => boolean): Task {
+  while (isStalled()) yield 'stalled';
 }
 
 /** What knows the loaded ranges of that kind; null if they no longer matter. */

@@ -199,6 +199,7 @@ export class JobScans {
     this.#reads = this.#reads.filter(({ isOver }) => !isOver());
     const oldestIndex = this.#reads[0]?.appliedIndex ?? Number.POSITIVE_INFINITY;
     takeUpTo(this.#matched, oldestIndex);
+    if (forgotten.length === 0) return;
     // The pages of one script usually share their pattern.
     const byPattern = new Map(this.#reads.map(({ request }) => [`${request.namespace} ${request.filter}`, request]));
     const requests = [...byPattern.values()];

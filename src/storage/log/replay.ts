@@ -158,10 +158,10 @@ function readRecords(payload: Uint8Array, visit: (record: LogRecord) => Refusal)
 }
 
 function copyFor(group: ReplayedGroup, data: Uint8Array): Uint8Array {
-  const isLong = data.length > ARENA_BYTES / 4;
-  if (!isLong && data.length > group.arena.length) group.arena = Buffer.allocUnsafeSlow(ARENA_BYTES);
-  const copy = isLong ? Buffer.allocUnsafeSlow(data.length) : group.arena.subarray(0, data.length);
-  if (!isLong) group.arena = group.arena.subarray(data.length);
+  if (data.length > ARENA_BYTES / 4) return copyBytes(data);
+  if (data.length > group.arena.length) group.arena = Buffer.allocUnsafeSlow(ARENA_BYTES);
+  const copy = group.arena.subarray(0, data.length);
+  group.arena = group.arena.subarray(data.length);
   copy.set(data);
   return copy;
 }

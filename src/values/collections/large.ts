@@ -93,7 +93,7 @@ const ELEMENT_BYTES = 72;
 /** The same in a SortedTable, which has no buckets. Measured: 51 to 56. */
 const SORTED_ELEMENT_BYTES = 56;
 /** Memory for an element in an index. */
-export const INDEXED_BYTES = 24;
+const INDEXED_BYTES = 24;
 /** Memory for a remembered absent element besides its name. */
 const ABSENT_BYTES = 48;
 
@@ -312,6 +312,11 @@ export class LargeCollection implements CollectionHead {
   /** Estimated memory of the collection if it were fully loaded. */
   get fullyLoadedBytes(): number {
     return this.bytes + this.count * this.#elementBytes() + (this.#expiries?.bounds?.count ?? 0) * INDEXED_BYTES;
+  }
+
+  /** The same after a load of all elements, which also makes room for an index except in lists and streams. */
+  get completeBytes(): number {
+    return this.fullyLoadedBytes + (this.index === null && !isSorted(this.type) ? this.count * INDEXED_BYTES : 0);
   }
 
   #elementBytes(): number {

@@ -30,12 +30,17 @@ export function sampleSize({ drawCount }: WantedSample): number {
 }
 
 /**
- * False if it is better to load all elements. That includes a collection of which samples have brought half into
- * memory, so one that fits there is soon served without reading.
+ * False if it is better to load all elements. That includes a loadable collection of which samples have brought half
+ * into memory, so that it is soon served without reading.
  */
-export function isWorthSampling(collection: LargeCollection, wanted: WantedSample, sampleCount = 1): boolean {
+export function isWorthSampling(
+  collection: LargeCollection,
+  wanted: WantedSample,
+  isLoadable: boolean,
+  sampleCount = 1,
+): boolean {
   if (collection.isFullyLoaded || wanted.drawCount > DRAWN_MAX || sampleCount > SAMPLES_MAX) return false;
-  return collection.heldCount + sampleCount * sampleSize(wanted) < collection.count / 2;
+  return (isLoadable ? collection.heldCount : 0) + sampleCount * sampleSize(wanted) < collection.count / 2;
 }
 
 /** True if the next sample has enough elements. Samples that have too few are discarded. */

@@ -33,6 +33,10 @@ export class Pins {
     resident.pinCount++;
   }
 
+  has(job: Job): boolean {
+    return this.#byJob.has(job);
+  }
+
   bytesOf(job: Job, except?: ResidentKey): number {
     const pins = this.#byJob.get(job) ?? [];
     return pins.reduce((sum, { resident }) => sum + (resident === except ? 0 : resident.memoryBytes), 0);

@@ -58,6 +58,14 @@ export class MemoryBudget {
     this.#reads.end(read);
   }
 
+  mayLoad(collection: LargeCollection): boolean {
+    return collection.completeBytes <= this.loadBytesMax;
+  }
+
+  get isOverfull(): boolean {
+    return this.usedBytes > this.overfullBytes;
+  }
+
   get isExceeded(): boolean {
     return this.limitBytes !== 0 && this.usedBytes > this.limitBytes;
   }
@@ -72,7 +80,7 @@ export class MemoryBudget {
    * memory, so an overfull node takes writes only as fast as it stores them.
    */
   waitingBytesMax(usualBytes: number): number {
-    return this.usedBytes > this.overfullBytes ? APPLY_EARLY_BYTES : usualBytes;
+    return this.isOverfull ? APPLY_EARLY_BYTES : usualBytes;
   }
 }
 

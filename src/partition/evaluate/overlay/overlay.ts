@@ -294,6 +294,11 @@ export class Overlay<Source extends KeySource = KeySource> implements View {
     return hasWanted(collection, wanted) ? collection : this.#fullyLoaded({ namespace, key }, wanted);
   }
 
+  /** Only the leader knows its limit. */
+  isLoadable(): boolean {
+    return true;
+  }
+
   expiredCount(namespace: Namespace, key: string): number {
     return this.allElements(namespace, key).endedCount(this.endedUntilMs);
   }
