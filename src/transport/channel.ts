@@ -141,8 +141,8 @@ export class Channel {
 
   /**
    * Starts a message: write its payload into the returned writer, then call `end`. Messages of one stream arrive in
-   * order; a long message with stream 0 may be overtaken by any other. Messages that `mayBeLost` are those of Raft,
-   * which has a flow control of its own. They are queued only behind far more data.
+   * order; a long message with stream 0 may be overtaken by any other. Messages that `mayBeLost`, such as those of
+   * Raft, are rare or have a flow control of their own. They are queued only behind far more data.
    */
   begin(kind: number, stream = 0, mayBeLost = false): ByteWriter {
     const { version } = this.#options;
@@ -219,7 +219,7 @@ export class Channel {
 
   /**
    * Sends pieces while the connection can pass them on at once: a queue of them would delay short messages. If short
-   * messages alone fill the link, pieces get an equal share of it.
+   * messages alone fill the link, pieces still get a share of it.
    */
   #sendPieces(): void {
     const outgoing = this.#outgoing;

@@ -105,7 +105,9 @@ export class Outgoing {
         stream.message = null;
         this.#openCount--;
       }
-      if (this.#turnBytes >= PIECE_BYTES || !message.isSent || stream.waiting.length === 0) this.#endTurn(stream);
+      // A stream must not take the last place for an open message back from those that wait for it.
+      const mayGoOn = message.isSent && stream.waiting.length > 0 && this.#openCount < OPEN_MESSAGES_MAX - 1;
+      if (!mayGoOn || this.#turnBytes >= PIECE_BYTES) this.#endTurn(stream);
       return piece;
     }
     return null;

@@ -291,7 +291,6 @@ export class MemoryView implements View {
     return value;
   }
 
-  /** Copies the collection for each change, so that copies of the maps keep their content. */
   isLoadable(): boolean {
     return true;
   }
@@ -300,6 +299,7 @@ export class MemoryView implements View {
     return this.allElements(namespace, key).endedCount(this.endedUntilMs);
   }
 
+  /** Copies the collection for each change, so that copies of the maps keep their content. */
   setElement(namespace: Namespace, key: string, name: string, payload: string | undefined): LargeCollection {
     const copy = unpack(packAll(this.allElements(namespace, key)), 1);
     copy.set(name, payload);

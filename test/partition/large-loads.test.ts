@@ -116,6 +116,9 @@ describe('many requests for data that is not in memory', () => {
     leader.submit('next', ['LRANGE', 'l', '0', '1999']);
     await leader.settle();
     assert.deepEqual([leader.answers, resident.pinCount], [[], 1]);
+    leader.pass(60_000);
+    assert.match(leader.answers.pop(), /^next: -TRYAGAIN .*no memory/);
+    leader.submit('next', ['LRANGE', 'l', '0', '1999']);
     resident.pinCount--;
     leader.pass(100);
     await untilAnswered(leader, 1);

@@ -113,8 +113,11 @@ describe('resident keys', () => {
     table.drop(one);
     table.drop(one);
     assert.equal(budget.usedBytes, rest + table.usedBytes);
-    table.clear();
-    assert.deepEqual([table.keyCount, budget.usedBytes, one.isDropped], [0, rest, true]);
+    const late = add(table, 'late');
+    table.close();
+    table.charge(Object.assign(late, { value: 'longer'.repeat(100) }));
+    table.drop(late);
+    assert.deepEqual([table.keyCount, budget.usedBytes], [0, rest]);
   });
 
   it('tell how new an absence may be that was forgotten', () => {

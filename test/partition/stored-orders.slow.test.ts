@@ -222,6 +222,7 @@ describe('sorted sets with a stored order', () => {
       return leader.replies.get(line);
     };
     assert.match((await askCold('ZRANGE z 0 -1')).text, /^ERR the request needs more/);
+    assert.ok(leader.budget.usedBytes < 100_000, 'a range that cannot fit is refused at once');
     assert.ok(await askCold('ZRANGESTORE copy z 700 21000'));
     assert.deepEqual(await askCold('ZMSCORE copy m699 m700 m10699 m10700 m21000 m21001').then((r) => r.map(Boolean)), [
       false,

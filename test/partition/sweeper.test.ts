@@ -9,6 +9,8 @@ import type { ScannedRecord } from '../../src/partition/records/scanned-record.t
 import { slotRange } from '../../src/storage/data/keys.ts';
 import { sealRecord } from '../../src/storage/data/records.ts';
 import { encodeKeyRecord } from '../support/key-records.ts';
+import { newCollectionId } from '../../src/values/collections/large.ts';
+import { SeededRandom } from '../doubles/seeded-random.ts';
 import { drainPromises } from '../doubles/stepping.ts';
 import { VirtualTime } from '../doubles/virtual-time.ts';
 import { apply, contents, del, key, Node, put, SLOT } from '../storage/data/support.ts';
@@ -181,6 +183,28 @@ describe('sweeper', () => {
     const { length } = await contents(snapshot, leader.range);
     snapshot.release();
     assert.ok(length <= 3 * keys.length, `${length} of 2,000 sets are stored`);
+  });
+
+  it('walks although deleted collections are always waiting', async () => {
+    const data = await new Node(1).open();
+    const sealed = sealRecord(key('b'), 10, encodeKeyRecord('v', 0));
+    await apply(data, 1, [{ ...put('b', '', 10), sealed }], 1);
+    let isFound = false;
+    const sweep = () => ((isFound = true), { count: 0, mayHoldExpired: false, areLasting: true });
+    const target = {
+      appliedIndex: 1,
+      lastChangeIndex: 1,
+      prefetchOwners: async () => undefined,
+      sweep,
+      wakeAt: () => undefined,
+    };
+    const sweeper = new Sweeper({ data, range: slotRange(SLOT, SLOT), group: 1, clock: new VirtualTime() }, target);
+    for (let nowMs = 0; nowMs < 2_000; nowMs += 250) {
+      sweeper.reclaim({ slot: SLOT, id: newCollectionId(new SeededRandom(nowMs)), index: 1 }, nowMs);
+      sweeper.tick(nowMs);
+      while (sweeper.nextMs === Number.POSITIVE_INFINITY) await drainPromises();
+    }
+    assert.ok(isFound);
   });
 
   it('walks on after a step that has met nothing but deleted keys', async () => {

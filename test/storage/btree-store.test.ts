@@ -32,4 +32,18 @@ describe('the memory of a B-tree store', () => {
     await store.clear({ start: Buffer.of(0), end: Buffer.of(9) });
     assert.equal(store.usedBytes, 0);
   });
+
+  it('is measured and cleared in several ticks if the range is long', async () => {
+    let tickCount = 0;
+    const store = new BTreeStore({ endOfTick: (callback) => (tickCount++, timers.endOfTick(callback)) });
+    const batch = store.batch();
+    for (let i = 0; i < 30_000; i++) batch.put(Buffer.from(String(100_000 + i)), Buffer.of(1));
+    await writeBatch(batch);
+    const all = store.usedBytes;
+    const range = { start: Buffer.from('100000'), end: Buffer.from('127000') };
+    tickCount = 0;
+    assert.equal(await store.approximateSize(range), 0.9 * all);
+    await store.clear(range);
+    assert.deepEqual([store.usedBytes, await store.approximateSize(range), tickCount], [all / 10, 0, 4]);
+  });
 });

@@ -3,7 +3,13 @@ import { strict as assert } from 'node:assert';
 import { KahunaError } from '../../src/base/errors.ts';
 import { silentLogger } from '../../src/base/log.ts';
 import type { Channel } from '../../src/transport/channel.ts';
-import { HELD_MS, REFUSAL_REPEAT_MS, SILENCE_MAX_MS, UNREACHABLE_MS } from '../../src/transport/limits.ts';
+import {
+  HELD_MS,
+  OPEN_MESSAGES_MAX,
+  REFUSAL_REPEAT_MS,
+  SILENCE_MAX_MS,
+  UNREACHABLE_MS,
+} from '../../src/transport/limits.ts';
 import { Transport } from '../../src/transport/transport.ts';
 import { MemoryNetwork } from '../doubles/memory-network.ts';
 import { SeededRandom } from '../doubles/seeded-random.ts';
@@ -288,6 +294,16 @@ describe('transport', () => {
     a.transport.flush();
     await world.time.until(() => b.events.length === 202);
     assert.match(b.events.at(-1), /^1: x/);
+  });
+
+  it('gives a stream its turn while the others use all places for open messages', async () => {
+    const [world, a, b] = await pair(new World(64 * 1024));
+    for (let i = 0; i < 4 * OPEN_MESSAGES_MAX; i++)
+      assert.ok(a.send(2, 'x'.repeat(140_000), 1 + (i % OPEN_MESSAGES_MAX)));
+    assert.ok(a.send(2, 'y'.repeat(70_000), 999));
+    a.transport.flush();
+    await world.time.until(() => b.events.some((event) => event.startsWith('1: y')));
+    assert.ok(b.events.length < 2 * OPEN_MESSAGES_MAX);
   });
 
   it('lets short messages overtake many replies of some kilobytes on a slow link', async () => {

@@ -205,10 +205,11 @@ export class Elements {
     return this.#value instanceof LargeCollection && this.#value.isFullyLoaded ? this.#value : null;
   }
 
-  /** False if it is too large to be brought into memory as a whole. */
-  get isLoadable(): boolean {
+  /** True if a range of this many elements may fit into memory, but all elements do not. Infinity: an unknown number. */
+  fitsOnlyInPart(count: number): boolean {
     const value = this.#value;
-    return !(value instanceof LargeCollection) || value.isFullyLoaded || this.#view.isLoadable(value);
+    if (!(value instanceof LargeCollection) || value.isFullyLoaded || this.#view.isLoadable(value)) return false;
+    return count === Number.POSITIVE_INFINITY || this.#view.isLoadable(value, count);
   }
 
   /** All elements, in the order in which they were added as long as there are few. */
@@ -221,7 +222,7 @@ export class Elements {
   /** Elements from which to draw that many different ones: all, or a random subset that has more than that. */
   candidates(drawCount: number): ElementList {
     const value = this.#value;
-    if (!(value instanceof LargeCollection) || !isWorthSampling(value, { drawCount }, this.isLoadable))
+    if (!(value instanceof LargeCollection) || !isWorthSampling(value, { drawCount }, this.#view.isLoadable(value)))
       return this.all();
     const large = this.#view.allElements(this.#keyRef.namespace, this.#keyRef.key, { drawCount });
     if (large.isFullyLoaded) return this.all();

@@ -143,8 +143,8 @@ interface LargeElements {
    * The collection with all of its elements in memory, or what else is wanted. Its index may still have to be built.
    */
   allElements(namespace: Namespace, key: string, wanted?: WantedElements): LargeCollection;
-  /** False if a request that loads all elements would be refused. */
-  isLoadable(collection: LargeCollection): boolean;
+  /** False if a request that loads this many elements, by default all, would be refused. */
+  isLoadable(collection: LargeCollection, count?: number): boolean;
   /** The number of elements that have expired by `endedUntilMs` and are not deleted yet. */
   expiredCount(namespace: Namespace, key: string): number;
   /**

@@ -94,7 +94,7 @@ export function sortedSetEncoding({ state }: Pick<Elements, 'state'>): string {
 // ---------------------------------------------------------------------------------------------------------------
 // Members in order
 
-/** If more members than this are needed near an order key, the sorted set is fully loaded if possible. */
+/** If more members than this are needed near an order key, the sorted set is fully loaded instead. */
 const NEAR_MAX = 10_000;
 /** Up to this many members are read directly rather than located by counting. */
 const NEAR_COUNTED_MAX = 100;
@@ -127,7 +127,7 @@ export function* membersIn(
   const counted = countedRanks(zset, range);
   if (counted !== null) {
     const { from, to } = limited(counted, limit, isReverse);
-    const found = to - from <= NEAR_MAX || !zset.isLoadable ? yield* membersAt(zset, { from, to }) : null;
+    const found = to - from <= NEAR_MAX || zset.fitsOnlyInPart(to - from) ? yield* readRanks(zset, { from, to }) : null;
     if (found !== null) return { tree: yield* sorted(found), ranks: { from: 0, to: found.length } };
   }
   const all = yield* membersInOrder(zset);
@@ -135,7 +135,7 @@ export function* membersIn(
 }
 
 /** Null if the sorted set has become fully loaded during a pause. */
-function* membersAt(zset: Elements, { from, to }: RankRange): InSteps<readonly Member[] | null> {
+function* readRanks(zset: Elements, { from, to }: RankRange): InSteps<readonly Member[] | null> {
   // One load brings all of them, because each load makes the command start again.
   if (to - from > NEAR_MAX) zset.loadMembersAt(from, to);
   const found: Member[] = [];

@@ -472,8 +472,8 @@ export class EvaluationView implements View {
     return this.#elements.all(this.#present(namespace, key), wanted);
   }
 
-  isLoadable(collection: LargeCollection): boolean {
-    return this.#budget.mayLoad(collection);
+  isLoadable(collection: LargeCollection, count?: number): boolean {
+    return this.#budget.mayLoad(collection, count);
   }
 
   expiredCount(namespace: Namespace, key: string): number {

@@ -78,7 +78,7 @@ export class DiskReads implements JobHolder {
 
   /** Suspends the job, which is running, until the data is in memory. */
   load(job: Job, need: DataNeed): void {
-    const { waitTable } = this.#parts;
+    const { waitTable, scheduler } = this.#parts;
     // Cold reads have a bound of their own.
     if (need.kind !== 'cold') job.loads++;
     if (job.loads > LOAD_ROUNDS_MAX) {
@@ -90,9 +90,15 @@ export class DiskReads implements JobHolder {
       return;
     }
     if (need.kind === 'pages' && this.#bytesLeftFor(job) < 0) return this.#refuseAsTooLarge(job);
-    waitTable.suspend(job);
+    const mustWait = (): boolean => need.kind === 'elements' && this.#mustLetUnload(this.#valueAt(need.name), job);
+    const waitsForRoom = mustWait();
+    waitTable.suspend(job, waitsForRoom ? job.refusal('the node had no memory to load its keys') : null);
     waitTable.addHolder(job, this);
-    this.#read(job, need).then(
+    // After the wait, the job is evaluated again, and then asks for its data.
+    const done = waitsForRoom
+      ? scheduler.run(stalledWhile(() => waitTable.isSuspended(job) && mustWait()))
+      : this.#read(job, need);
+    done.then(
       () => {
         if (waitTable.isSuspended(job)) waitTable.resume(job);
       },
@@ -204,26 +210,20 @@ export class DiskReads implements JobHolder {
 
   /** The loads follow each other, so that each knows how much memory the job has left. */
   async #loadCollections(need: ElementsNeed, job: Job): Promise<void> {
-    const { evaluator, waitTable, scheduler } = this.#parts;
-    const collectionAt = ({ name }: ElementsNeed): unknown =>
-      evaluator.view.residents.get(name.namespace, name.key)?.value;
-    const first = collectionAt(need);
-    // The job asks for what it needs then.
-    if (this.#mustLetUnload(first, job))
-      return scheduler.run(
-        stalledWhile(
-          () => waitTable.isSuspended(job) && collectionAt(need) === first && this.#mustLetUnload(first, job),
-        ),
-      );
+    const { evaluator, waitTable } = this.#parts;
     // A range of a stored order is left out, because the collection may give that order up meanwhile.
     const later = (need.later ?? [])
-      .map((one) => ({ ...one, collection: collectionAt(one) }))
+      .map((one) => ({ ...one, collection: this.#valueAt(one.name) }))
       .filter(({ collection }) => collection instanceof LargeCollection && collection.storedOrder === null);
     await this.#loadElements(need.name, need.wanted, job);
     for (const one of later) {
       if (evaluator.isOver || !waitTable.isSuspended(job)) return;
-      if (collectionAt(one) === one.collection) await this.#loadElements(one.name, one.wanted, job);
+      if (this.#valueAt(one.name) === one.collection) await this.#loadElements(one.name, one.wanted, job);
     }
+  }
+
+  #valueAt({ namespace, key }: KeyName): unknown {
+    return this.#parts.evaluator.view.residents.peek(namespace, key)?.value;
   }
 
   /**

@@ -247,7 +247,8 @@ export class LeaderState implements EvaluationContext {
     if (!this.isOpen) this.view.residents.busy.shrink(appliedIndex);
     if (budget.isExceeded)
       keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
-    if (!this.expiries.heap.compact(this.residentKeys)) this.time.wakeAt(0);
+    // An open evaluation may have flushed keys that return when it is undone.
+    if (!this.isOpen && !this.expiries.heap.compact(this.residentKeys)) this.time.wakeAt(0);
   }
 
   // -------------------------------------------------------------------------------------------------------------

@@ -30,7 +30,7 @@ export interface KnownAnswer {
 }
 
 export class RequestLedger {
-  /** By node and boot: the request's counter → position in the arrays below. */
+  /** By node, boot and block of counters: the request's counter → position in the arrays below. */
   readonly #positions = new Map<string, Map<number, number>>();
   readonly #bytes: Uint8Array[] = [];
   readonly #offsets: number[] = [];
@@ -38,13 +38,14 @@ export class RequestLedger {
   /** The origin of the last look-up: consecutive answers usually have the same one. */
   #lastNode = -1;
   #lastEpoch = -1;
+  #lastBlock = -1;
   #lastCounters = new Map<number, number>();
 
   /** Adds the answers without copying them, so their bytes must not change. */
   addAll({ count, bytes }: AnswerRun, index: LogIndex): void {
     for (let left = count, offset = 0; left > 0; left--) {
-      const counters = this.#countersOf(getU32(bytes, offset), getU64(bytes, offset + 4));
-      counters.set(getU64(bytes, offset + 12), this.#offsets.length);
+      const counter = getU64(bytes, offset + 12);
+      this.#countersOf(getU32(bytes, offset), getU64(bytes, offset + 4), counter).set(counter, this.#offsets.length);
       this.#bytes.push(bytes);
       this.#offsets.push(offset);
       this.#indices.push(index);
@@ -54,14 +55,14 @@ export class RequestLedger {
 
   /** Adds one answer whose entry is not written yet. `reply` is kept. */
   add(answer: RecordedAnswer, index: LogIndex): void {
-    this.#countersOf(answer.node, answer.epoch).set(answer.counter, this.#offsets.length);
+    this.#countersOf(answer.node, answer.epoch, answer.counter).set(answer.counter, this.#offsets.length);
     this.#bytes.push(answer.reply);
     this.#offsets.push(WHOLE);
     this.#indices.push(index);
   }
 
   find(id: RequestId): KnownAnswer | undefined {
-    const position = this.#positions.get(originOf(id.node, id.epoch))?.get(id.counter);
+    const position = this.#positions.get(originOf(id.node, id.epoch, blockOf(id.counter)))?.get(id.counter);
     const bytes = position === undefined ? undefined : this.#bytes[position];
     if (position === undefined || bytes === undefined) return undefined;
     const index = this.#indices[position] ?? 0;
@@ -70,14 +71,11 @@ export class RequestLedger {
     return { index, reply: bytes.slice(offset + ANSWER_HEADER_BYTES, offset + answerSizeAt(bytes, offset)) };
   }
 
-  #countersOf(node: number, epoch: number): Map<number, number> {
-    if (node === this.#lastNode && epoch === this.#lastEpoch) return this.#lastCounters;
-    const origin = originOf(node, epoch);
-    let counters = this.#positions.get(origin);
-    if (counters === undefined) {
-      counters = new Map();
-      this.#positions.set(origin, counters);
-    }
+  #countersOf(node: number, epoch: number, counter: number): Map<number, number> {
+    const block = blockOf(counter);
+    if (node === this.#lastNode && epoch === this.#lastEpoch && block === this.#lastBlock) return this.#lastCounters;
+    const counters = this.#positions.getOrInsertComputed(originOf(node, epoch, block), () => new Map());
+    this.#lastBlock = block;
     this.#lastNode = node;
     this.#lastEpoch = epoch;
     this.#lastCounters = counters;
@@ -85,6 +83,11 @@ export class RequestLedger {
   }
 }
 
-function originOf(node: number, epoch: number): string {
-  return `${node}:${epoch}`;
+/** One Map with millions of counters would block the thread whenever it grows. */
+function blockOf(counter: number): number {
+  return Math.floor(counter / 2 ** 16);
+}
+
+function originOf(node: number, epoch: number, block: number): string {
+  return `${node}:${epoch}:${block}`;
 }

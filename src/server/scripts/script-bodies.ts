@@ -26,7 +26,7 @@ export function lacksScript(context: ServerContext, { bits }: CommandEntry, argv
   if ((bits & ENTRY.scriptDigest) !== 0) {
     return script.length === 40 && cluster.scripts.get(latin1Of(script).toLowerCase()) === undefined;
   }
-  return cluster.scripts.get(scriptDigests.of(script)) === undefined && !cluster.scripts.isNearlyFull;
+  return !cluster.scripts.isNearlyFull && cluster.scripts.get(scriptDigests.of(script)) === undefined;
 }
 
 /**

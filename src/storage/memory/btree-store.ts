@@ -25,6 +25,8 @@ type Tree = BTreeEx<string, string>;
 
 /** Memory of an entry besides its bytes: the headers of two strings, and its share of the tree. */
 const ENTRY_BYTES = 64;
+/** Entries that are measured or deleted without a pause, which takes a few ms. */
+const PAGE_ENTRIES = 10_000;
 
 export class BTreeStore implements KeyValueStore {
   readonly hasSlowReads = false;
@@ -107,17 +109,22 @@ export class BTreeStore implements KeyValueStore {
   }
 
   clear(range: StoreRange): Promise<void> {
-    this.#usedBytes -= this.#sizeOf(range);
-    this.#tree.deleteRange(textOf(range.start), textOf(range.end), false);
-    return Promise.resolve();
+    return this.#eachPage(range, (low, high, bytes) => {
+      this.#usedBytes -= bytes;
+      this.#tree.deleteRange(low, high, false);
+    });
   }
 
   compactRange(): Promise<void> {
     return Promise.resolve();
   }
 
-  approximateSize(range: StoreRange): Promise<number> {
-    return Promise.resolve(this.#sizeOf(range));
+  async approximateSize(range: StoreRange): Promise<number> {
+    let sum = 0;
+    await this.#eachPage(range, (_low, _high, bytes) => {
+      sum += bytes;
+    });
+    return sum;
   }
 
   close(): Promise<void> {
@@ -136,12 +143,21 @@ export class BTreeStore implements KeyValueStore {
     this.#usedBytes += entryBytes(key, value);
   }
 
-  #sizeOf({ start, end }: StoreRange): number {
-    let bytes = 0;
-    this.#tree.forRange(textOf(start), textOf(end), false, (key, value) => {
-      bytes += entryBytes(key, value);
-    });
-    return bytes;
+  /** Divides a range into pages, and lets other work run between two of them. */
+  async #eachPage(range: StoreRange, take: (low: string, high: string, bytes: number) => void): Promise<void> {
+    const end = textOf(range.end);
+    for (let low = textOf(range.start); ;) {
+      let [high, bytes] = [end, 0];
+      this.#tree.forRange(low, end, false, (key, value, count) => {
+        if (count === PAGE_ENTRIES) high = key;
+        else bytes += entryBytes(key, value);
+        return count === PAGE_ENTRIES ? { break: 0 } : undefined;
+      });
+      take(low, high, bytes);
+      if (high === end) return;
+      low = high;
+      await endOfTick(this.#timers);
+    }
   }
 }
 

@@ -58,8 +58,9 @@ export class MemoryBudget {
     this.#reads.end(read);
   }
 
-  mayLoad(collection: LargeCollection): boolean {
-    return collection.completeBytes <= this.loadBytesMax;
+  /** An estimate, if it is about a part of the elements. */
+  mayLoad({ completeBytes, count }: LargeCollection, loadedCount = count): boolean {
+    return completeBytes * Math.min(1, loadedCount / count) <= this.loadBytesMax;
   }
 
   get isOverfull(): boolean {
@@ -96,6 +97,7 @@ export class ResidentTable {
   /** Greatest version of the forgotten absent keys: an absent key that is not in the table may have had it. */
   #forgottenVersion: Timestamp = 0;
   #handNamespace = 0;
+  #isClosed = false;
   /** Objects that may have to be packed. */
   readonly #queued: ResidentKey[] = [];
 
@@ -180,6 +182,7 @@ export class ResidentTable {
 
   /** Brings the charge of a key up to date with its value. This is the only place that counts a key's memory. */
   charge(resident: ResidentKey): void {
+    if (this.#isClosed) return;
     const bytes = resident.isDropped ? 0 : residentBytes(resident.key, resident.value, resident.expiresAtMs);
     const change = bytes - resident.memoryBytes;
     this.#namespaceOf(resident.namespace).usedBytes += change;
@@ -198,7 +201,7 @@ export class ResidentTable {
   }
 
   drop(resident: ResidentKey): void {
-    if (resident.isDropped) return;
+    if (resident.isDropped || this.#isClosed) return;
     resident.isDropped = true;
     // The versions of transaction records are never compared.
     if (resident.value === undefined && resident.namespace !== TRANSACTION_NAMESPACE) this.forgetUpTo(resident.version);
@@ -242,16 +245,15 @@ export class ResidentTable {
     this.#namespaces[namespace] = table;
   }
 
-  /** This replica no longer leads. */
+  /** This replica no longer leads. There may be millions of keys, so none is visited. */
   close(): void {
+    this.#isClosed = true;
     this.clear();
     this.#budget.tables.delete(this);
   }
 
   clear(): void {
-    for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) {
-      for (const resident of this.takeOut(namespace).objects.values()) resident.isDropped = true;
-    }
+    for (let namespace = 0; namespace < NAMESPACE_COUNT; namespace++) this.takeOut(namespace);
     this.#queued.length = 0;
   }
 

@@ -10,7 +10,6 @@ import { isCollection } from '../../../values/codec.ts';
 import type { Namespace } from '../../../values/value.ts';
 import type { ResidentKey } from '../../evaluate/cache/resident-key.ts';
 import type { ResidentTable } from '../../evaluate/cache/resident.ts';
-import { KeyMap } from '../../records/key-map.ts';
 import { TimedNames } from './timed-names.ts';
 
 /** Sample size for the figures of INFO; a few more keys may be read. */
@@ -23,8 +22,6 @@ export class ExpiryHeap {
   #nodes = new TimedNames();
   /** The nodes that the present compaction has not reached. */
   #old = new TimedNames();
-  /** The keys that it has moved. One that was unloaded and loaded again has several nodes with the same time. */
-  #moved: KeyMap<true> | null = null;
 
   constructor(residents: Pick<ResidentTable, 'get' | 'peek' | 'writeBack'>) {
     this.#residents = residents;
@@ -68,25 +65,23 @@ export class ExpiryHeap {
   clear(): void {
     this.#nodes = new TimedNames();
     this.#old = new TimedNames();
-    this.#moved = null;
   }
 
   /** Takes a step of the compaction, if one is due. False if more steps must follow. */
   compact(residentCount: number): boolean {
     if (this.#old.size === 0) {
-      this.#moved = null;
       if (this.size < 1_024 || this.size < residentCount * 2) return true;
       [this.#old, this.#nodes] = [this.#nodes, new TimedNames()];
     }
     const old = this.#old;
-    const moved = (this.#moved ??= new KeyMap());
     for (let visits = 0; visits < VISITS_PER_STEP && old.size > 0; visits++) {
-      const name = old.nameAt(old.size - 1);
       const resident = this.#keyAt(old, old.size - 1);
       old.removeLast();
-      if (resident === undefined || moved.get(name.namespace, name.key) === true) continue;
-      moved.set(name.namespace, name.key, true);
-      this.#nodes.add(name, resident.scheduledAtMs);
+      if (resident === undefined) continue;
+      // A key that was unloaded and loaded again has several nodes with the same time. The others lose their validity
+      // if this one moves to a time that is earlier by a tiny fraction of a ms.
+      this.add(resident, resident.scheduledAtMs * (1 - Number.EPSILON));
+      this.#residents.writeBack(resident);
     }
     return old.size === 0;
   }
