@@ -67,6 +67,17 @@ async function setMany(leader: TestLeader, count: number, ttlMs: number, value =
 }
 
 describe('keys and fields that are not in memory', () => {
+  it('are loaded in slices, with at least one in each', async () => {
+    const leader = await listening();
+    await setMany(leader, 10, 5_000);
+    leader.unloadAll();
+    leader.pauses = () => true;
+    await pass(leader, 5_001, 5_001);
+    assert.ok(events(leader).length < 5);
+    await pass(leader, 10 * STEP_MS);
+    assert.equal(events(leader).length, 10);
+  });
+
   for (const [name, leave] of Object.entries(LEAVINGS)) {
     it(`expire and are announced on time after ${name}`, async () => {
       const leader = await listening();

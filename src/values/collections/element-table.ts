@@ -141,8 +141,8 @@ export class ElementTable {
   #orderBehind(bucket: number): number {
     const half = (this.#mask >>> 1) + 1;
     // Until the other half of it is split off, a bucket holds what will be in both.
-    const isFullyLoaded = bucket < half && bucket + half >= this.#bucketCount;
-    return reversed(bucket) + ORDER_END / (isFullyLoaded ? half : 2 * half);
+    const isUnsplit = bucket < half && bucket + half >= this.#bucketCount;
+    return reversed(bucket) + ORDER_END / (isUnsplit ? half : 2 * half);
   }
 
   #hashOf(name: string): number {

@@ -10,6 +10,7 @@
  * The heap also removes lapsed grants from the locks in memory, so that their expiry is reported (lock-observer.ts).
  */
 import type { LogIndex, Slot } from '../../../base/ids.ts';
+import { isPauseDue } from '../../../base/pause.ts';
 import { bareId } from '../../../base/subrecord-ids.ts';
 import { decodeRecordKey, elementNameOf, elementRange, isWithin } from '../../../storage/data/keys.ts';
 import { isCollection } from '../../../values/codec.ts';
@@ -168,11 +169,16 @@ export class Expiries {
     const records = this.#records;
     const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
     const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
+    const { clock } = this.#host;
+    const startedMs = clock.monotonicMs();
     let checked = 0;
+    // A field takes up to three reads, so a whole cycle could take hundreds of ms.
+    const hasTime = (): boolean =>
+      checked++ === 0 || (checked <= CHECKED_PER_CYCLE_MAX && !isPauseDue(clock, startedMs));
     this.#stored.take(
       nowMs,
       ({ key }, before) => records.load(decodeRecordKey(key), nowMs, before),
-      () => checked++ < CHECKED_PER_CYCLE_MAX && records.loadedCount < countEnd && records.loadedBytes < bytesEnd,
+      () => hasTime() && records.loadedCount < countEnd && records.loadedBytes < bytesEnd,
     );
   }
 
