@@ -67,6 +67,10 @@ describe('a removal of more than 10,000 elements that are not in memory', () => 
     const leader = await leaderWithLong('stream');
     await leader.ask('XLEN', 'k');
     leader.budget.loadBytesMax = 0.8 * collectionOf(leader, 'k').completeBytes;
+    leader.submit('range', ['XRANGE', 'k', '20001', '32000', 'COUNT', '1000000']);
+    await untilAnswered(leader, leader.answers.length + 1);
+    assert.equal(leader.replies.get('range').length, 12_000);
+    leader.begin();
     assert.equal(await leader.ask('XTRIM', 'k', 'MAXLEN', '28000'), ':12000');
   });
 });

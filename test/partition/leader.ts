@@ -149,7 +149,7 @@ export class TestLeader implements LeaderHost {
   readonly #names = new Map<Job, string>();
 
   publish(announcements: readonly Announcement[]): void {
-    this.announced.set(this.commitIndex, announcements);
+    this.announced.set(this.commitIndex, [...(this.announced.get(this.commitIndex) ?? []), ...announcements]);
     this.onPublish?.(announcements);
   }
 

@@ -205,11 +205,11 @@ export class Elements {
     return this.#value instanceof LargeCollection && this.#value.isFullyLoaded ? this.#value : null;
   }
 
-  /** True if a range of this many elements may fit into memory, but all elements do not. Infinity: an unknown number. */
-  fitsOnlyInPart(count: number): boolean {
+  /** True if the collection does not fit into memory, but a range may. `count` is its size, if that is known. */
+  fitsOnlyAsRange(count = 0): boolean {
     const value = this.#value;
-    if (!(value instanceof LargeCollection) || value.isFullyLoaded || this.#view.isLoadable(value)) return false;
-    return count === Number.POSITIVE_INFINITY || this.#view.isLoadable(value, count);
+    if (!(value instanceof LargeCollection) || value.isFullyLoaded) return false;
+    return !this.#view.isLoadable(value) && this.#view.isLoadable(value, count);
   }
 
   /** All elements, in the order in which they were added as long as there are few. */

@@ -14,7 +14,7 @@ const RANGE_SHARE_MAX = 1 / 8;
  */
 export function loadRange(elements: Elements, wanted: WantedRange): LargeCollection {
   const countMax = Math.max(RANGE_MAX, Math.floor(elements.heldCount * RANGE_SHARE_MAX));
-  if (wanted.count <= countMax || elements.fitsOnlyInPart(wanted.count)) return elements.ranged(wanted);
+  if (wanted.count <= countMax || elements.fitsOnlyAsRange()) return elements.ranged(wanted);
   const collection = elements.ranged({ ...wanted, count: countMax + 1 });
   const { first, end } = collection.indexRangeOf(wanted);
   return end - first <= countMax ? collection : elements.large();

@@ -317,12 +317,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'the keys of a former leader stay in the memory budget',
-    plant: () =>
-      method(ResidentTable.prototype, 'clear', () => {
-        return function (this: ResidentTable) {
-          for (const resident of this.keysOf(0)) resident.isDropped = true;
-        };
-      }),
+    plant: () => method(ResidentTable.prototype, 'clear', () => () => undefined),
     options: aimed({ ...hashing, residentBytes: 0, faults: ['transfer'], faultGapMs: 500, faultTimeMs: 4_000 }),
     caughtBy: 'memory',
   },

@@ -49,7 +49,7 @@ export class ResidentKey {
   pinCount = 0;
   /** The key's lock, as in KeyLocks; null if it is free. */
   lock: KeyLock | null = null;
-  /** True once it was removed from the table, or packed. A flush does not set it, so see `ResidentTable.holds`. */
+  /** True once it was removed from the table, or packed. A flush or `close` does not set it: see `ResidentTable.holds`. */
   isDropped = false;
   /** The value in the key's packed record; undefined if it has none (namespace-keys.ts). */
   packedValue: string | undefined = undefined;

@@ -58,9 +58,9 @@ export class MemoryBudget {
     this.#reads.end(read);
   }
 
-  /** An estimate, if it is about a part of the elements. */
+  /** True if one request may load this many elements of average size. */
   mayLoad({ completeBytes, count }: LargeCollection, loadedCount = count): boolean {
-    return completeBytes * Math.min(1, loadedCount / count) <= this.loadBytesMax;
+    return completeBytes * (loadedCount < count ? loadedCount / count : 1) <= this.loadBytesMax;
   }
 
   get isOverfull(): boolean {

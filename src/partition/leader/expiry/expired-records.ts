@@ -88,10 +88,10 @@ export class ExpiredRecords {
   #loadField({ slot, key: id, element }: RecordName, nowMs: number, before?: BeforeRead): boolean {
     const { reader, appliedIndex } = this.#host;
     const { residents, changes } = this.#parts.view;
-    const payload = reader.readElement(slot, id, element, before);
-    if (payload === undefined || !hasFieldExpired(fieldExpiryOf(payload), nowMs)) return true;
     // The owner record does not name the key that holds the hash yet.
     if (changes.moved.has(id) || this.#parts.staged.keeps(id)) return this.#afterApplying();
+    const payload = reader.readElement(slot, id, element, before);
+    if (payload === undefined || !hasFieldExpired(fieldExpiryOf(payload), nowMs)) return true;
     const resident = this.#holderOf(slot, id, before);
     const hash = resident?.value;
     if (resident === undefined || !isCollectionWith(id, hash)) return true;

@@ -170,11 +170,14 @@ export class Expiries {
     const countEnd = records.loadedCount + EXPIRED_PER_CYCLE_MAX - this.heap.dueCount(nowMs, EXPIRED_PER_CYCLE_MAX);
     const bytesEnd = records.loadedBytes + LOADED_BYTES_PER_CYCLE_MAX;
     const { clock } = this.#host;
-    const startedMs = clock.monotonicMs();
-    let checked = 0;
-    // A field takes up to three reads, so a whole cycle could take hundreds of ms.
-    const hasTime = (): boolean =>
-      checked++ === 0 || (checked <= CHECKED_PER_CYCLE_MAX && !isPauseDue(clock, startedMs));
+    let [checked, startedMs] = [0, 0];
+    // A field takes up to three reads, so a whole cycle could take hundreds of ms. The slice begins after the index
+    // has been read.
+    const hasTime = (): boolean => {
+      if (checked++ > 0) return checked <= CHECKED_PER_CYCLE_MAX && !isPauseDue(clock, startedMs);
+      startedMs = clock.monotonicMs();
+      return true;
+    };
     this.#stored.take(
       nowMs,
       ({ key }, before) => records.load(decodeRecordKey(key), nowMs, before),

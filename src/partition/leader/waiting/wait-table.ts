@@ -68,7 +68,7 @@ export class WaitTable {
   readonly #lastOfSession = new TransientMap<number, Wait>();
   /** Blocked jobs, by the partition time at which they are evaluated again. Some may have been woken since. */
   readonly #timeouts = new Deadlines<Wait>();
-  /** The waits that have a `lateReply`. Each ends within the timeout of a command. */
+  /** The waits that have a `lateReply`. Each ends at the deadline of its job. */
   readonly #limited = new TransientMap<Wait, true>();
   /** The suspended jobs that wait for eviction, in the order in which they began to. */
   readonly #evictionWaits = new Set<Job>();
