@@ -89,7 +89,8 @@ describe('resident keys', () => {
         },
       });
     }
-    table.unload(1, 20_000);
+    table.moveHand = (steps) => table.unload(1, steps);
+    budget.unload();
     assert.equal(looks, 20);
   });
 
@@ -118,6 +119,22 @@ describe('resident keys', () => {
     table.charge(Object.assign(late, { value: 'longer'.repeat(100) }));
     table.drop(late);
     assert.deepEqual([table.keyCount, budget.usedBytes], [0, rest]);
+  });
+
+  it('leave memory by their use, whichever partition they belong to', () => {
+    const budget = new MemoryBudget(0);
+    const [hot, cold] = [1, 2].map((seed) => new ResidentTable(budget, new KeyLocks(), seed));
+    for (const table of [hot, cold]) table.moveHand = (steps) => table.unload(0, steps);
+    const used = Array.from({ length: 50 }, (_, i) => add(hot, `h${i}`));
+    for (let i = 0; i < 500; i++) add(cold, `c${i}`, { isReferenced: false });
+    budget.limitBytes = budget.usedBytes;
+    for (let i = 0; i < 2_000; i++) {
+      for (const resident of used) resident.isReferenced = true;
+      add(cold, `n${i}`, { isReferenced: true });
+      budget.unload();
+      assert.ok(!budget.isExceeded);
+    }
+    assert.equal(hot.keyCount, 50);
   });
 
   it('tell how new an absence may be that was forgotten', () => {

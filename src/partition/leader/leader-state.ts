@@ -123,6 +123,10 @@ export class LeaderState implements EvaluationContext {
     this.relocations = new Relocations(host, parts);
     this.swept = new SweptKeys(host, evaluator, { time, staged, expiries, records });
     this.sweeper = new Sweeper(host, this.swept);
+    const { residents } = view;
+    residents.moveHand = (stepsMax) => {
+      host.keyspaceStats.unloadedKeys += residents.unload(host.appliedIndex, stepsMax, host.time.now());
+    };
     this.time = time;
     this.view = view;
     this.answers = answers;
@@ -242,11 +246,9 @@ export class LeaderState implements EvaluationContext {
 
   /** Packs keys, and unloads some if memory is over its limit. */
   #tidy(appliedIndex: LogIndex): void {
-    const { budget, keyspaceStats } = this.host;
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
     if (!this.isOpen) this.view.residents.busy.shrink(appliedIndex);
-    if (budget.isExceeded)
-      keyspaceStats.unloadedKeys += this.view.residents.unload(appliedIndex, budget.unloadSteps, this.host.time.now());
+    this.host.budget.unload();
     // An open evaluation may have flushed keys that return when it is undone.
     if (!this.isOpen && !this.expiries.heap.compact(this.residentKeys)) this.time.wakeAt(0);
   }

@@ -41,7 +41,7 @@ export class MemoryBudget {
   heldBytesMax = Number.POSITIVE_INFINITY;
   /** The most that the values or keys which one request loads may take. More could end the process. */
   loadBytesMax = Number.POSITIVE_INFINITY;
-  /** The tables of the node's leaders. `usedBytes` is their sum, which the simulator checks by a recount. */
+  /** The tables of the node's leaders. `usedBytes` is their sum. The clock hand is at the first one. */
   readonly tables = new Set<ResidentTable>();
   readonly #reads = new RunningReads();
 
@@ -71,6 +71,27 @@ export class MemoryBudget {
     return this.limitBytes !== 0 && this.usedBytes > this.limitBytes;
   }
 
+  /**
+   * Moves one clock hand round all tables, so that a key's chance to stay does not depend on its partition. After two
+   * rounds, the remaining keys cannot be unloaded.
+   */
+  unload(): void {
+    let leftSteps = this.unloadSteps;
+    for (let turns = 0; turns < 2 * this.tables.size && leftSteps > 0 && this.isExceeded; turns++) {
+      const [table] = this.tables;
+      if (table === undefined) return;
+      table.turnSteps = Math.min(table.turnSteps || table.keyCount, table.keyCount);
+      const steps = Math.min(leftSteps, table.turnSteps);
+      table.moveHand(steps);
+      leftSteps -= Math.max(1, steps);
+      // The turn goes on in the next call.
+      if (table.turnSteps > 0 && (leftSteps === 0 || !this.isExceeded)) return;
+      table.turnSteps = 0;
+      this.tables.delete(table);
+      this.tables.add(table);
+    }
+  }
+
   get unloadSteps(): number {
     const isUrgent = this.usedBytes > Math.min(URGENT_RATIO * this.limitBytes, this.overfullBytes);
     return isUrgent ? UNLOAD_STEPS.urgent : UNLOAD_STEPS.usual;
@@ -96,6 +117,10 @@ export class ResidentTable {
   readonly #hashSeed: number;
   /** Greatest version of the forgotten absent keys: an absent key that is not in the table may have had it. */
   #forgottenVersion: Timestamp = 0;
+  /** Keys that the hand has yet to visit before it goes on to the next table. */
+  turnSteps = 0;
+  /** Calls `unload` with what the leader knows. */
+  moveHand: (stepsMax: number) => void = () => undefined;
   #handNamespace = 0;
   #isClosed = false;
   /** Objects that may have to be packed. */
@@ -258,17 +283,16 @@ export class ResidentTable {
   }
 
   /**
-   * Moves the clock hand until the budget is met, every key has had its second chance, or `stepsMax` keys were visited.
+   * Moves the clock hand until the budget is met, or `stepsMax` keys were visited.
    * A used key is spared once; a clean unused one is unloaded. Returns the number of unloaded keys. A key that has
    * expired by `nowMs` stays, because it would have to be loaded again to be deleted.
    */
   unload(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): number {
     let dropped = 0;
-    // After two rounds, the remaining keys are dirty, or the excess lies in other partitions.
-    const steps = Math.min(stepsMax, this.keyCount * 2);
-    for (let step = 0; step < steps && this.#budget.isExceeded; step++) {
+    for (let step = 0; step < stepsMax && this.#budget.isExceeded; step++) {
       const resident = this.#advanceHand();
       if (resident === null) break;
+      if (this.turnSteps > 0) this.turnSteps--;
       const isDirty = resident.changedIndex > appliedIndex;
       if (isDirty ? !(resident.value instanceof LargeCollection) : resident.pinCount > 0) continue;
       // tombstones.ts limits their number.
