@@ -9,6 +9,7 @@ import { Engine, type EngineOptions } from '../../src/partition/replica/engine.t
 import type { Replica } from '../../src/partition/replica/replica.ts';
 import type { StorageClass } from '../../src/partition/replica/storage-class.ts';
 import type { Message } from '../../src/raft/types.ts';
+import { VirtualTime } from '../doubles/virtual-time.ts';
 
 /** An engine whose log has this many bytes staged; `endTick` runs what it has scheduled. */
 function engineWith(stagedBytes: number): { readonly engine: Engine; readonly endTick: () => void } {
@@ -20,7 +21,7 @@ function engineWith(stagedBytes: number): { readonly engine: Engine; readonly en
   const engine = new Engine({
     platform,
     durable: { isDurable: true, raftLog: { stagedBytes, isFlushing: true }, replicas: new Map() },
-    events: { flushMessages: () => undefined, moved: () => undefined },
+    events: { flushMessages: () => undefined },
   } as unknown as EngineOptions);
   return { engine, endTick: () => due.splice(0).forEach((callback) => callback()) };
 }
@@ -45,6 +46,24 @@ function hasTurn(stagedBytes: number, unstagedBytes: number): boolean {
 }
 
 describe('engine', () => {
+  it('lets other work run between leaders that have much to do, and reaches all of them', async () => {
+    const time = new VirtualTime();
+    const clock = { monotonicMs: () => time.monotonicMs(), isPauseDue: () => true };
+    const durable = { replicas: new Map(), runDue: () => Number.POSITIVE_INFINITY };
+    const engine = new Engine({ platform: { clock, timers: time }, durable });
+    const calls = [];
+    for (const group of [1, 2, 3]) {
+      const runDue = () => {
+        calls.push(group);
+        time.after(0, () => calls.push('other'));
+      };
+      engine.add({ group, runDue, quiescence: { dueAt: () => undefined } });
+    }
+    engine.wakeAt(0);
+    await time.pass(100);
+    assert.deepEqual(calls, [1, 'other', 2, 'other', 3, 'other']);
+  });
+
   it('lets no replica in memory wait for the log', () => {
     const { engine, endTick } = engineWith(STAGED_WITH_SHORT_BYTES_MAX);
     const calls: string[] = [];

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { NO_KEYS } from '../../src/commands/framework/keyspace-counts.ts';
 import { Settings } from '../../src/config/live.ts';
 import { createWorld, plain } from './harness.ts';
 
@@ -147,6 +148,29 @@ describe('INFO', () => {
       `# Errorstats\r\nerrorstat_MY:count=1\r\nerrorstat_A:count=1\r\nerrorstat_a_b_c:count=1\r\nerrorstat_ERR:count=2\r\n` +
         `errorstat_${'y'.repeat(30)}:count=1\r\n`,
     );
+  });
+
+  it('counts the keys once for all requests that arrive during a count', async () => {
+    const world = await createWorld();
+    const clients = await Promise.all([1, 2, 3, 4].map(() => world.connect()));
+    let [keys, askedCount] = [1, 0];
+    world.cluster.keyspaceCounts = async ({ database }) => {
+      if (database > 0) return NO_KEYS;
+      askedCount++;
+      const counts = { ...NO_KEYS, keys };
+      await new Promise((resolve) => world.time.after(100, resolve));
+      return counts;
+    };
+    for (const client of clients) {
+      await client.send('INFO keyspace');
+      keys++;
+    }
+    await world.time.pass(250);
+    assert.deepEqual(
+      clients.map((client) => /keys=(\d+)/.exec(client.take())?.[1]),
+      ['1', '5', '5', '5'],
+    );
+    assert.equal(askedCount, 2);
   });
 
   it('is not held up by a partition that cannot count its keys', async () => {

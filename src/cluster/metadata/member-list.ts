@@ -65,7 +65,7 @@ export function withSplit(list: MemberList): MemberList {
   const { splitting, ...rest } = list;
   if (splitting === undefined) return list;
   const held = mustExist(list.replicas[splitting.from - 1], 'a partition has replicas');
-  const ledBy = (id: NodeId): number => list.replicas.filter(([first]) => first === id).length;
+  const ledBy = leaderCounts(list.replicas);
   const [leader] = list.pinned?.includes(splitting.from) === true ? held : held.toSorted((a, b) => ledBy(a) - ledBy(b));
   const replicas = [...held].sort((a, b) => Number(b === leader) - Number(a === leader));
   const inherited = <T>(byPartition: Readonly<Record<GroupId, T>> = {}): Readonly<Record<GroupId, T>> => {
@@ -82,14 +82,21 @@ export function withSplit(list: MemberList): MemberList {
   };
 }
 
+/** The result gives the number of partitions that prefer a node as their leader. */
+function leaderCounts(replicas: MemberList['replicas']): (id: NodeId | undefined) => number {
+  const byLeader = Map.groupBy(replicas, ([first]) => first);
+  return (id) => byLeader.get(id)?.length ?? 0;
+}
+
 /** The new node becomes the preferred leader of its share of the partitions, taken from the nodes that lead most. */
 function withFairLeaders({ replicas, pinned = [] }: MemberList, node: NodeId): MemberList['replicas'] {
   const changed = [...replicas];
-  const ledBy = (id: NodeId | undefined): number => changed.filter(([first]) => first === id).length;
+  const pinnedIds = new Set(pinned);
   for (;;) {
+    const ledBy = leaderCounts(changed);
     let busiest = -1;
     changed.forEach((ids, i) => {
-      if (pinned.includes(i + 1)) return;
+      if (pinnedIds.has(i + 1)) return;
       if (ids[0] !== node && ids.includes(node) && ledBy(ids[0]) > ledBy(changed[busiest]?.[0])) busiest = i;
     });
     const ids = changed[busiest];

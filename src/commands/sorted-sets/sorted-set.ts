@@ -127,7 +127,8 @@ export function* membersIn(
   const counted = countedRanks(zset, range);
   if (counted !== null) {
     const { from, to } = limited(counted, limit, isReverse);
-    const found = to - from <= NEAR_MAX || zset.fitsOnlyAsRange(to - from) ? yield* readRanks(zset, { from, to }) : null;
+    const found =
+      to - from <= NEAR_MAX || zset.fitsOnlyAsRange(to - from) ? yield* readRanks(zset, { from, to }) : null;
     if (found !== null) return { tree: yield* sorted(found), ranks: { from: 0, to: found.length } };
   }
   const all = yield* membersInOrder(zset);

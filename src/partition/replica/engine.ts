@@ -14,6 +14,7 @@
 import { Alarm } from '../../base/time/alarm.ts';
 import { assert } from '../../base/assert.ts';
 import type { GroupId, NodeId } from '../../base/ids.ts';
+import { isPauseDue } from '../../base/pause.ts';
 import type { Platform, TimerHandle } from '../../base/platform.ts';
 import { thread } from '../../base/stalls.ts';
 import type { Message, Ready } from '../../raft/types.ts';
@@ -73,6 +74,8 @@ export class Engine {
   /** Replicas whose call of `handleReady` waits for the next flush, or for the timer. */
   readonly #deferred = new Set<Replica>();
   #deferredTimer: TimerHandle | null = null;
+  /** Set while a pass of `#runDue` is paused. */
+  #restOfPass: TimerHandle | null = null;
   /** Monotonic ms at which the last flush began. */
   #flushedMs = Number.NEGATIVE_INFINITY;
   #isReadyScheduled = false;
@@ -100,7 +103,8 @@ export class Engine {
     this.#alarm = new Alarm(options.platform, {
       gapMs: WAKE_GAP_MS,
       ring: () => {
-        this.#runDue();
+        if (this.#restOfPass === null) this.#runDue(this.replicas.values());
+        else this.#alarm.at(0);
       },
     });
   }
@@ -378,21 +382,29 @@ export class Engine {
     for (const group of new Set(waiting)) this.#options.events.progressed(group);
   }
 
-  #runDue(): void {
+  /** Each of hundreds of leaders may have a slice of work, so a pass over the replicas may take several ticks. */
+  #runDue(replicas: MapIterator<Replica>): void {
+    const { clock, timers } = this.#options.platform;
+    const nowMs = clock.monotonicMs();
     let nextMs = Number.POSITIVE_INFINITY;
-    const nowMs = this.#options.platform.clock.monotonicMs();
-    for (const replica of this.replicas.values()) {
+    this.#restOfPass = null;
+    // Leaving the loop does not close the iterator of a Map.
+    for (const replica of replicas) {
       const { quiescence } = replica;
       // All leaders release memory when the node has too little.
-      if (
+      const isDue =
         !quiescence.isQuiesced ||
         quiescence.dueMs <= nowMs ||
-        replica.leadership.leaderState?.host.budget.isExceeded === true
-      ) {
+        replica.leadership.leaderState?.host.budget.isExceeded === true;
+      if (isDue) {
         quiescence.dueMs = Number.POSITIVE_INFINITY;
         quiescence.dueAt(replica.runDue());
       }
       nextMs = Math.min(nextMs, quiescence.dueMs);
+      if (isDue && isPauseDue(clock, nowMs)) {
+        this.#restOfPass = timers.after(0, () => this.#runDue(replicas));
+        break;
+      }
     }
     for (const storage of this.#classes) nextMs = Math.min(nextMs, storage.runDue());
     this.#alarm.at(nextMs);
@@ -403,6 +415,7 @@ export class Engine {
     this.#ticker?.cancel();
     thread.observer?.expectTick(Number.POSITIVE_INFINITY);
     this.#deferredTimer?.cancel();
+    this.#restOfPass?.cancel();
     this.#alarm.close();
     this.syncs.close();
     await Promise.all([...this.replicas.values(), ...this.#classes].map((one) => one.close()));

@@ -1,4 +1,5 @@
 /** INFO: chooses the sections and joins them. */
+import type { GroupId } from '../../base/ids.ts';
 import { within } from '../../base/time/timeouts.ts';
 import { many, optional, text } from '../../commands/framework/grammar.ts';
 import { type KeyspaceCounts, NO_KEYS } from '../../commands/framework/keyspace-counts.ts';
@@ -50,24 +51,45 @@ function chosenSections(argv: readonly Buffer[]): ReadonlySet<string> {
   return chosen;
 }
 
-/** A partition without a leader must not delay INFO: databases that are not counted in this time are left out. Milliseconds. */
+/** A partition without a leader must not delay INFO, so a count leaves out what it lacks after this time, in ms. */
 const KEYSPACE_TIMEOUT_MS = 500;
 const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => database);
 
-async function countKeys(
-  session: Session,
-  { cluster, gate, platform }: ServerComponents,
-): Promise<readonly KeyspaceCounts[]> {
-  if (gate.isLoading) return [];
+/** By server and list of partitions: the count that is running, and the one that begins after it. */
+const counts = new WeakMap<ServerComponents, Map<string, { readonly running: Counting; next?: Counting }>>();
+type Counting = Promise<readonly KeyspaceCounts[]>;
+
+/**
+ * A count asks each partition once for each database, and clients such as ioredis send INFO whenever they connect. So
+ * all requests that arrive during a count share the next one, which sees their earlier writes.
+ */
+function countKeys(session: Session, server: ServerComponents): Counting {
+  if (server.gate.isLoading) return Promise.resolve([]);
+  const groups = partitionsFor(session)?.map(({ id }) => id);
+  const name = String(groups);
+  const byName = counts.getOrInsertComputed(server, () => new Map());
+  const begin = (): Counting => {
+    const count = { running: askPartitions(server, groups) };
+    byName.set(name, count);
+    return count.running.finally(() => {
+      if (!('next' in count)) byName.delete(name);
+    });
+  };
+  const present = byName.get(name);
+  if (present === undefined) return begin();
+  return (present.next ??= present.running.then(begin));
+}
+
+async function askPartitions(
+  { cluster, platform }: ServerComponents,
+  groups: readonly GroupId[] | undefined,
+): Counting {
   const deadlineMs = platform.clock.monotonicMs() + KEYSPACE_TIMEOUT_MS;
-  const partitions = partitionsFor(session);
   const counting = Promise.allSettled(
-    databases.map((database) =>
-      cluster.calls.keyspaceCounts({ database, deadlineMs, groups: partitions?.map(({ id }) => id) }),
-    ),
+    databases.map((database) => cluster.calls.keyspaceCounts({ database, deadlineMs, groups })),
   );
-  const counts = await within(platform.timers, KEYSPACE_TIMEOUT_MS, counting, []);
-  return counts.map((count) => (count.status === 'fulfilled' ? count.value : NO_KEYS));
+  const results = await within(platform.timers, KEYSPACE_TIMEOUT_MS, counting, []);
+  return results.map((count) => (count.status === 'fulfilled' ? count.value : NO_KEYS));
 }
 
 /** A script sees the keys of all partitions only if there is one. */
