@@ -52,16 +52,19 @@ describe('engine', () => {
     const durable = { replicas: new Map(), runDue: () => Number.POSITIVE_INFINITY };
     const engine = new Engine({ platform: { clock, timers: time }, durable });
     const calls = [];
+    let passCount = 0;
+    const leadership = { leaderState: { time: { pass: () => passCount++ } } };
     for (const group of [1, 2, 3]) {
       const runDue = () => {
         calls.push(group);
         time.after(0, () => calls.push('other'));
       };
-      engine.add({ group, runDue, quiescence: { dueAt: () => undefined } });
+      engine.add({ group, runDue, leadership, quiescence: { dueAt: () => undefined } });
     }
     engine.wakeAt(0);
     await time.pass(100);
     assert.deepEqual(calls, [1, 'other', 2, 'other', 3, 'other']);
+    assert.equal(passCount, 9, 'no leader holds its time through a pause');
   });
 
   it('lets no replica in memory wait for the log', () => {

@@ -129,7 +129,8 @@ describe('packed keys', () => {
     table.unload(8, 100);
     assert.deepEqual(names(), ['k0', 'k1', 'k2', 'k4', 'k5', 'k7', 'k8']);
     budget.limitBytes = 1;
-    for (let round = 0; round < 2; round++) table.unload(8, 100);
+    table.moveHand = (steps) => table.unload(8, steps);
+    budget.reduce();
     assert.deepEqual([names(), miscounts(budget)], [['k0', 'k2', 'k5', 'k8'], []]);
   });
 

@@ -5,6 +5,8 @@ import { strict as assert } from 'node:assert';
 import { MemoryBudget, ResidentTable } from '../../src/partition/evaluate/cache/resident.ts';
 import type { ResidentKey } from '../../src/partition/evaluate/cache/resident-key.ts';
 import { KeyLocks } from '../../src/partition/records/key-locks.ts';
+import { APPLY_EARLY_BYTES } from '../../src/partition/limits.ts';
+import { LargeCollection } from '../../src/values/collections/large.ts';
 
 function add(table: ResidentTable, key: string, fields: Partial<ResidentKey> = {}): ResidentKey {
   const resident = table.add(0, key);
@@ -45,7 +47,7 @@ describe('resident keys', () => {
     const table = new ResidentTable(budget, new KeyLocks(), 7);
     for (let i = 0; i < 10; i++) add(table, `k${i}`, { isReferenced: i % 2 === 0 });
     budget.limitBytes = budget.usedBytes / 2;
-    assert.equal(table.unload(0, 1_000), 5);
+    assert.equal(table.unload(0, 1_000).droppedCount, 5);
     assert.deepEqual(names(table), ['k0', 'k2', 'k4', 'k6', 'k8']);
     assert.ok(!budget.isExceeded);
   });
@@ -57,7 +59,7 @@ describe('resident keys', () => {
       for (let i = 0; i < 10_000; i++) add(table, `k${i}`, { isReferenced: true });
       budget.limitBytes = share * budget.usedBytes;
       let ticks = 0;
-      for (; budget.isExceeded; ticks++) table.unload(0, budget.unloadSteps);
+      for (; budget.isExceeded; ticks++) budget.reduce();
       return ticks;
     };
     assert.ok(ticksToMeet(0.99) >= 5);
@@ -71,9 +73,10 @@ describe('resident keys', () => {
     add(table, 'pending', { changedIndex: 6 });
     add(table, 'deleted', { changedIndex: 6, value: undefined });
     budget.limitBytes = 1;
-    assert.equal(table.unload(5, 1_000), 1);
+    const dropped = (index) => table.unload(index, 1_000).droppedCount + table.unload(index, 1_000).droppedCount;
+    assert.equal(dropped(5), 1);
     assert.deepEqual(names(table), ['deleted', 'pending']);
-    assert.equal(table.unload(6, 1_000), 2);
+    assert.equal(dropped(6), 2);
   });
 
   it('are looked at no more than twice, however much too much there is', () => {
@@ -89,8 +92,7 @@ describe('resident keys', () => {
         },
       });
     }
-    table.moveHand = (steps) => table.unload(1, steps);
-    budget.unload();
+    budget.reduce();
     assert.equal(looks, 20);
   });
 
@@ -124,17 +126,31 @@ describe('resident keys', () => {
   it('leave memory by their use, whichever partition they belong to', () => {
     const budget = new MemoryBudget(0);
     const [hot, cold] = [1, 2].map((seed) => new ResidentTable(budget, new KeyLocks(), seed));
-    for (const table of [hot, cold]) table.moveHand = (steps) => table.unload(0, steps);
     const used = Array.from({ length: 50 }, (_, i) => add(hot, `h${i}`));
     for (let i = 0; i < 500; i++) add(cold, `c${i}`, { isReferenced: false });
     budget.limitBytes = budget.usedBytes;
     for (let i = 0; i < 2_000; i++) {
       for (const resident of used) resident.isReferenced = true;
       add(cold, `n${i}`, { isReferenced: true });
-      budget.unload();
+      budget.reduce();
       assert.ok(!budget.isExceeded);
     }
     assert.equal(hot.keyCount, 50);
+  });
+
+  it('include a collection that is always in use only until it takes half of the memory', () => {
+    const budget = new MemoryBudget(0);
+    const table = new ResidentTable(budget, new KeyLocks(), 7);
+    const value = new LargeCollection('list', { id: 'id', seed: 1, count: 1, bytes: 1, state: '' });
+    const list = add(table, 'list', { value, changedIndex: 9 });
+    budget.usedBytes = 10 * APPLY_EARLY_BYTES;
+    budget.limitBytes = 8 * APPLY_EARLY_BYTES;
+    const shrinks = (share) => {
+      Object.assign(list, { memoryBytes: share * budget.limitBytes, isReferenced: true });
+      table.unload(0, 100);
+      return value.changedNames !== null;
+    };
+    assert.deepEqual([shrinks(0.4), shrinks(0.6)], [false, true]);
   });
 
   it('tell how new an absence may be that was forgotten', () => {

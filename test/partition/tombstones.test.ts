@@ -43,6 +43,9 @@ describe('tombstones', () => {
     world.removeNew(9);
     world.table.tombstones.applied(world.index);
     assert.equal(world.table.keyCount, 5);
+    const others = [1, 2, 3, 4].map((seed) => new ResidentTable(world.budget, new KeyLocks(), seed));
+    world.table.tombstones.applied(world.index);
+    assert.equal(world.table.keyCount, 1, `beside ${others.length} other leaders`);
   });
 
   it('stay until LevelDB has seen the keys go, and are not unloaded', () => {
@@ -50,7 +53,7 @@ describe('tombstones', () => {
     world.removeNew(TOMBSTONES_MAX + 3);
     world.table.tombstones.applied(1);
     world.budget.limitBytes = 1;
-    world.table.unload(world.index, 100_000);
+    for (let round = 0; round < 2; round++) world.table.unload(world.index, 100_000);
     assert.deepEqual([world.table.keyCount, world.table.forgottenVersion], [TOMBSTONES_MAX + 2, 1]);
   });
 

@@ -14,7 +14,9 @@ const RANGE_SHARE_MAX = 1 / 8;
  */
 export function loadRange(elements: Elements, wanted: WantedRange): LargeCollection {
   const countMax = Math.max(RANGE_MAX, Math.floor(elements.heldCount * RANGE_SHARE_MAX));
-  if (wanted.count <= countMax || elements.fitsOnlyAsRange()) return elements.ranged(wanted);
+  // For a stream, the count is only the client's upper bound.
+  const knownCount = elements.type === 'stream' ? 0 : wanted.count;
+  if (wanted.count <= countMax || elements.fitsOnlyAsRange(knownCount)) return elements.ranged(wanted);
   const collection = elements.ranged({ ...wanted, count: countMax + 1 });
   const { first, end } = collection.indexRangeOf(wanted);
   return end - first <= countMax ? collection : elements.large();

@@ -125,7 +125,11 @@ export class LeaderState implements EvaluationContext {
     this.sweeper = new Sweeper(host, this.swept);
     const { residents } = view;
     residents.moveHand = (stepsMax) => {
-      host.keyspaceStats.unloadedKeys += residents.unload(host.appliedIndex, stepsMax, host.time.now());
+      const move = residents.unload(host.appliedIndex, stepsMax, host.time.now());
+      host.keyspaceStats.unloadedKeys += move.droppedCount;
+      // Another leader may have called, and this one must still compact its expiry heap.
+      if (move.droppedCount > 0) time.wakeAt(0);
+      return move;
     };
     this.time = time;
     this.view = view;
@@ -248,7 +252,7 @@ export class LeaderState implements EvaluationContext {
   #tidy(appliedIndex: LogIndex): void {
     if (!this.isOpen && !this.view.residents.pack(PACKED_PER_TICK)) this.time.wakeAt(0);
     if (!this.isOpen) this.view.residents.busy.shrink(appliedIndex);
-    this.host.budget.unload();
+    this.host.budget.reduce();
     // An open evaluation may have flushed keys that return when it is undone.
     if (!this.isOpen && !this.expiries.heap.compact(this.residentKeys)) this.time.wakeAt(0);
   }

@@ -151,7 +151,7 @@ export class Sweeper {
     return null;
   }
 
-  /** Deletes a page of each collection. No round begins after as many records as DEAD_AT_ONCE full pages have. */
+  /** Deletes a page of each collection, and stops once it has read the records of DEAD_AT_ONCE full pages. */
   async #reclaim(due: DeadCollection[], nowMs: number): Promise<void> {
     this.#reclaimAtMs = nowMs;
     let leftCount = DEAD_AT_ONCE * RECORDS_PER_STEP;

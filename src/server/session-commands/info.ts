@@ -61,7 +61,7 @@ type Counting = Promise<readonly KeyspaceCounts[]>;
 
 /**
  * A count asks each partition once for each database, and clients such as ioredis send INFO whenever they connect. So
- * all requests that arrive during a count share the next one, which sees their earlier writes.
+ * all requests that arrive during a count share the next one, which sees their earlier writes. They wait for both.
  */
 function countKeys(session: Session, server: ServerComponents): Counting {
   if (server.gate.isLoading) return Promise.resolve([]);
@@ -77,7 +77,7 @@ function countKeys(session: Session, server: ServerComponents): Counting {
   };
   const present = byName.get(name);
   if (present === undefined) return begin();
-  return (present.next ??= present.running.then(begin));
+  return (present.next ??= present.running.then(begin, begin));
 }
 
 async function askPartitions(

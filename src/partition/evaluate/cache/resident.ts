@@ -30,6 +30,12 @@ import { Tombstones } from './tombstones.ts';
 /** Unloading is urgent beyond this multiple of the limit. */
 const URGENT_RATIO = 1.1;
 
+interface HandMove {
+  readonly visitedCount: number;
+  readonly droppedCount: number;
+  readonly hasReachedEnd: boolean;
+}
+
 /** Memory of the resident keys of all partitions of a node, limited by `maxmemory`. */
 export class MemoryBudget {
   usedBytes = 0;
@@ -73,20 +79,18 @@ export class MemoryBudget {
 
   /**
    * Moves one clock hand round all tables, so that a key's chance to stay does not depend on its partition. After two
-   * rounds, the remaining keys cannot be unloaded.
+   * rounds in vain, the remaining keys cannot be unloaded.
    */
-  unload(): void {
+  reduce(): void {
     let leftSteps = this.unloadSteps;
-    for (let turns = 0; turns < 2 * this.tables.size && leftSteps > 0 && this.isExceeded; turns++) {
+    for (let vainTurns = 0; vainTurns < 2 * this.tables.size && leftSteps > 0 && this.isExceeded;) {
       const [table] = this.tables;
       if (table === undefined) return;
-      table.turnSteps = Math.min(table.turnSteps || table.keyCount, table.keyCount);
-      const steps = Math.min(leftSteps, table.turnSteps);
-      table.moveHand(steps);
-      leftSteps -= Math.max(1, steps);
-      // The turn goes on in the next call.
-      if (table.turnSteps > 0 && (leftSteps === 0 || !this.isExceeded)) return;
-      table.turnSteps = 0;
+      const { visitedCount, droppedCount, hasReachedEnd } = table.moveHand(leftSteps);
+      if (!hasReachedEnd) return;
+      vainTurns = droppedCount > 0 ? 0 : vainTurns + 1;
+      // Passing an empty namespace takes a step, too.
+      leftSteps -= visitedCount + NAMESPACE_COUNT;
       this.tables.delete(table);
       this.tables.add(table);
     }
@@ -117,10 +121,8 @@ export class ResidentTable {
   readonly #hashSeed: number;
   /** Greatest version of the forgotten absent keys: an absent key that is not in the table may have had it. */
   #forgottenVersion: Timestamp = 0;
-  /** Keys that the hand has yet to visit before it goes on to the next table. */
-  turnSteps = 0;
-  /** Calls `unload` with what the leader knows. */
-  moveHand: (stepsMax: number) => void = () => undefined;
+  /** The budget calls `unload` through this. The leader replaces it, to supply its applied index and its time. */
+  moveHand = (stepsMax: number): HandMove => this.unload(0, stepsMax);
   #handNamespace = 0;
   #isClosed = false;
   /** Objects that may have to be packed. */
@@ -283,40 +285,40 @@ export class ResidentTable {
   }
 
   /**
-   * Moves the clock hand until the budget is met, or `stepsMax` keys were visited.
-   * A used key is spared once; a clean unused one is unloaded. Returns the number of unloaded keys. A key that has
-   * expired by `nowMs` stays, because it would have to be loaded again to be deleted.
+   * Moves the clock hand until the budget is met, `stepsMax` keys were visited, or it reaches the end of the table. A
+   * used key is spared once; a clean unused one is unloaded. A key that has expired by `nowMs` stays, because it would
+   * have to be loaded again to be deleted.
    */
-  unload(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): number {
-    let dropped = 0;
-    for (let step = 0; step < stepsMax && this.#budget.isExceeded; step++) {
+  unload(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): HandMove {
+    let [visitedCount, droppedCount] = [0, 0];
+    for (; visitedCount < stepsMax && this.#budget.isExceeded; visitedCount++) {
       const resident = this.#advanceHand();
-      if (resident === null) break;
-      if (this.turnSteps > 0) this.turnSteps--;
+      if (resident === null) return { visitedCount, droppedCount, hasReachedEnd: true };
       const isDirty = resident.changedIndex > appliedIndex;
       if (isDirty ? !(resident.value instanceof LargeCollection) : resident.pinCount > 0) continue;
       // tombstones.ts limits their number.
       if (resident.value === undefined && resident.version > this.#forgottenVersion) continue;
-      if (resident.isReferenced) {
+      // A stream that is written without a pause is always in use, and would displace all other keys.
+      const isDisplacing = isDirty && resident.memoryBytes > this.#budget.limitBytes / 2;
+      if (resident.isReferenced && !isDisplacing) {
         resident.isReferenced = false;
         this.writeBack(resident);
-        continue;
-      }
-      if (isDirty) this.busy.add(resident);
+      } else if (isDirty) this.busy.add(resident);
       else if (!hasFieldExpired(resident.dueAtMs, nowMs)) {
         this.drop(resident);
-        dropped++;
+        droppedCount++;
       }
     }
-    return dropped;
+    return { visitedCount, droppedCount, hasReachedEnd: false };
   }
 
+  /** Null at the end of the table. The hand then begins again. */
   #advanceHand(): ResidentKey | null {
-    for (let tries = 0; tries <= NAMESPACE_COUNT; tries++) {
+    for (; this.#handNamespace < NAMESPACE_COUNT; this.#handNamespace++) {
       const next = this.#namespaceOf(this.#handNamespace).next();
       if (next !== undefined) return next;
-      this.#handNamespace = (this.#handNamespace + 1) % NAMESPACE_COUNT;
     }
+    this.#handNamespace = 0;
     return null;
   }
 

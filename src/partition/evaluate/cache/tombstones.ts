@@ -25,13 +25,18 @@ class Removals {
   readonly versions = new Queue<Timestamp>();
 }
 
+interface Budget {
+  readonly limitBytes: number;
+  readonly tables: { readonly size: number };
+}
+
 export class Tombstones {
   readonly #residents: Residents;
-  readonly #budget: { readonly limitBytes: number };
+  readonly #budget: Budget;
   readonly #keys = new Removals();
   readonly #records = new Removals();
 
-  constructor(residents: Residents, budget: { readonly limitBytes: number }) {
+  constructor(residents: Residents, budget: Budget) {
     this.#residents = residents;
     this.#budget = budget;
   }
@@ -45,8 +50,9 @@ export class Tombstones {
 
   /** LevelDB holds everything up to `index`. Returns the names of transaction records that have left memory. */
   applied(index: LogIndex): readonly string[] {
-    const { limitBytes } = this.#budget;
-    const kept = limitBytes === 0 ? TOMBSTONES_MAX : Math.min(TOMBSTONES_MAX, limitBytes / BYTES_PER_TOMBSTONE);
+    const { limitBytes, tables } = this.#budget;
+    const shareBytes = limitBytes === 0 ? Number.POSITIVE_INFINITY : limitBytes / tables.size;
+    const kept = Math.min(TOMBSTONES_MAX, shareBytes / BYTES_PER_TOMBSTONE);
     this.#drop(this.#keys, kept, index);
     return this.#records.residents.length === 0 ? NO_NAMES : this.#drop(this.#records, 0, index);
   }
