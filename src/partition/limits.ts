@@ -129,7 +129,7 @@ export const COMPACT_AGAIN_MS = 1_000;
 export const EXPIRED_PER_CYCLE_MAX = 1_000;
 /**
  * Deleted keys whose names are remembered, per partition: about 1.5 MB (tombstones.ts). Fewer if `maxmemory` is small:
- * all leaders of a node together keep one for each BYTES_PER_TOMBSTONE of it.
+ * all leaders of a node together keep about one for each BYTES_PER_TOMBSTONE of it.
  */
 export const TOMBSTONES_MAX = 4_096;
 export const BYTES_PER_TOMBSTONE = 8_192;

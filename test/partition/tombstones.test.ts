@@ -13,9 +13,14 @@ import { World } from './transaction-world.ts';
 
 /** A table from which keys are removed, each with a version and an entry of its own. */
 class Removing {
-  readonly budget = new MemoryBudget(0);
-  readonly table = new ResidentTable(this.budget, new KeyLocks(), 7);
+  readonly budget: MemoryBudget;
+  readonly table: ResidentTable;
   index = 0;
+
+  constructor(budget = new MemoryBudget(0)) {
+    this.budget = budget;
+    this.table = new ResidentTable(budget, new KeyLocks(), 7);
+  }
 
   remove(resident: ResidentKey): void {
     this.index++;
@@ -43,9 +48,19 @@ describe('tombstones', () => {
     world.removeNew(9);
     world.table.tombstones.applied(world.index);
     assert.equal(world.table.keyCount, 5);
-    const others = [1, 2, 3, 4].map((seed) => new ResidentTable(world.budget, new KeyLocks(), seed));
-    world.table.tombstones.applied(world.index);
-    assert.equal(world.table.keyCount, 1, `beside ${others.length} other leaders`);
+  });
+
+  it('of all leaders share that memory, and a leader may use what the others leave', () => {
+    const budget = new MemoryBudget(12 * BYTES_PER_TOMBSTONE);
+    const [first, second, third] = [1, 2, 3].map(() => new Removing(budget));
+    const keptBy = (world: Removing): number => {
+      world.removeNew(20);
+      world.table.tombstones.applied(world.index);
+      return world.table.keyCount;
+    };
+    assert.deepEqual([first, second, third, first].map(keptBy), [12, 4, 4, 4]);
+    second.table.close();
+    assert.equal(keptBy(first), 8);
   });
 
   it('stay until LevelDB has seen the keys go, and are not unloaded', () => {

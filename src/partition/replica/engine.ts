@@ -402,7 +402,7 @@ export class Engine {
       }
       nextMs = Math.min(nextMs, quiescence.dueMs);
       if (isDue && isPauseDue(clock, nowMs)) {
-        // A leader that answers at once holds its time until its next run, which is late now.
+        // A leader may cache the partition time until its next `runDue`, which the pause delays.
         for (const { leadership } of this.replicas.values()) leadership.leaderState?.time.pass();
         this.#restOfPass = timers.after(0, () => this.#runDue(replicas));
         break;

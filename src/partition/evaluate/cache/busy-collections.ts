@@ -36,7 +36,7 @@ export class BusyCollections {
     this.#table = table;
   }
 
-  /** The key would be unloaded if LevelDB had its last change. */
+  /** The key would be unloaded if LevelDB had its last change, or it displaces the other keys. */
   add(resident: ResidentKey): void {
     const { value: collection, changedIndex } = resident;
     if (!(collection instanceof LargeCollection) || collection.changedNames !== null) return;

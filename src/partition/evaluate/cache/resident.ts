@@ -16,6 +16,7 @@
 import type { LogIndex, Timestamp } from '../../../base/ids.ts';
 import { hasFieldExpired } from '../../../values/collections/field-ttl.ts';
 import { LargeCollection } from '../../../values/collections/large.ts';
+import { isSorted } from '../../../values/collections/types.ts';
 import { hasPackedForm, residentBytes } from '../../../values/memory.ts';
 import { NAMESPACE_COUNT, type Namespace, TRANSACTION_NAMESPACE } from '../../../values/value.ts';
 import type { KeyLocks } from '../../records/key-locks.ts';
@@ -49,6 +50,8 @@ export class MemoryBudget {
   loadBytesMax = Number.POSITIVE_INFINITY;
   /** The tables of the node's leaders. `usedBytes` is their sum. The clock hand is at the first one. */
   readonly tables = new Set<ResidentTable>();
+  /** See tombstones.ts. */
+  tombstoneCount = 0;
   readonly #reads = new RunningReads();
 
   constructor(limitBytes: number) {
@@ -275,6 +278,7 @@ export class ResidentTable {
   /** This replica no longer leads. There may be millions of keys, so none is visited. */
   close(): void {
     this.#isClosed = true;
+    this.tombstones.close();
     this.clear();
     this.#budget.tables.delete(this);
   }
@@ -286,8 +290,8 @@ export class ResidentTable {
 
   /**
    * Moves the clock hand until the budget is met, `stepsMax` keys were visited, or it reaches the end of the table. A
-   * used key is spared once; a clean unused one is unloaded. A key that has expired by `nowMs` stays, because it would
-   * have to be loaded again to be deleted.
+   * used key is spared once, unless it displaces the others; a clean unused one is unloaded. A key that has expired by
+   * `nowMs` stays, because it would have to be loaded again to be deleted.
    */
   unload(appliedIndex: LogIndex, stepsMax: number, nowMs = 0): HandMove {
     let [visitedCount, droppedCount] = [0, 0];
@@ -298,9 +302,7 @@ export class ResidentTable {
       if (isDirty ? !(resident.value instanceof LargeCollection) : resident.pinCount > 0) continue;
       // tombstones.ts limits their number.
       if (resident.value === undefined && resident.version > this.#forgottenVersion) continue;
-      // A stream that is written without a pause is always in use, and would displace all other keys.
-      const isDisplacing = isDirty && resident.memoryBytes > this.#budget.limitBytes / 2;
-      if (resident.isReferenced && !isDisplacing) {
+      if (resident.isReferenced && !(isDirty && this.#isDisplacing(resident))) {
         resident.isReferenced = false;
         this.writeBack(resident);
       } else if (isDirty) this.busy.add(resident);
@@ -310,6 +312,11 @@ export class ResidentTable {
       }
     }
     return { visitedCount, droppedCount, hasReachedEnd: false };
+  }
+
+  /** A stream or queue that is written without a pause is always in use, although only its ends are. */
+  #isDisplacing({ value, memoryBytes }: ResidentKey): boolean {
+    return value instanceof LargeCollection && isSorted(value.type) && memoryBytes > this.#budget.limitBytes / 2;
   }
 
   /** Null at the end of the table. The hand then begins again. */

@@ -1,8 +1,8 @@
 /**
  * Deleted keys that stay in memory because WATCH and the checks of transactions compare versions, and need the time of
- * a deletion. The latest TOMBSTONES_MAX are kept. Of earlier ones only the greatest version is kept
- * (ResidentTable.forgottenVersion), so a check can fail unnecessarily only if that many keys were deleted since its key
- * was read.
+ * a deletion. The latest ones are kept, at most TOMBSTONES_MAX. Of earlier ones only the greatest version is kept
+ * (ResidentTable.forgottenVersion), so a check can fail unnecessarily only if more keys than are kept were deleted
+ * since its key was read.
  *
  * Versions of removed transaction records are never compared: they leave memory as soon as LevelDB has deleted them.
  */
@@ -28,6 +28,8 @@ class Removals {
 interface Budget {
   readonly limitBytes: number;
   readonly tables: { readonly size: number };
+  /** The tombstones of all leaders of the node. */
+  tombstoneCount: number;
 }
 
 export class Tombstones {
@@ -35,6 +37,8 @@ export class Tombstones {
   readonly #budget: Budget;
   readonly #keys = new Removals();
   readonly #records = new Removals();
+  /** This leader's part of `tombstoneCount`. */
+  #reportedCount = 0;
 
   constructor(residents: Residents, budget: Budget) {
     this.#residents = residents;
@@ -50,11 +54,22 @@ export class Tombstones {
 
   /** LevelDB holds everything up to `index`. Returns the names of transaction records that have left memory. */
   applied(index: LogIndex): readonly string[] {
-    const { limitBytes, tables } = this.#budget;
-    const shareBytes = limitBytes === 0 ? Number.POSITIVE_INFINITY : limitBytes / tables.size;
-    const kept = Math.min(TOMBSTONES_MAX, shareBytes / BYTES_PER_TOMBSTONE);
-    this.#drop(this.#keys, kept, index);
+    const { limitBytes, tables, tombstoneCount } = this.#budget;
+    const nodeCountMax = limitBytes === 0 ? Number.POSITIVE_INFINITY : limitBytes / BYTES_PER_TOMBSTONE;
+    // A leader gets what the others leave, and at least an equal share.
+    const kept = Math.max(nodeCountMax - (tombstoneCount - this.#reportedCount), nodeCountMax / tables.size);
+    this.#drop(this.#keys, Math.min(TOMBSTONES_MAX, kept), index);
+    this.#report(this.#keys.residents.length);
     return this.#records.residents.length === 0 ? NO_NAMES : this.#drop(this.#records, 0, index);
+  }
+
+  close(): void {
+    this.#report(0);
+  }
+
+  #report(count: number): void {
+    this.#budget.tombstoneCount += count - this.#reportedCount;
+    this.#reportedCount = count;
   }
 
   #drop({ residents, versions }: Removals, kept: number, index: LogIndex): readonly string[] {
