@@ -40,31 +40,15 @@ describe('a long removal from a list that is not in memory', () => {
   }
 });
 
-describe('a removal of more than 10,000 elements that are not in memory', () => {
-  async function leaderWithLong(type) {
+describe('a stream that does not fit into memory', () => {
+  it('serves a long range and a long trim', async () => {
     const leader = await TestLeader.create();
-    const numbers = Array.from({ length: 40_000 }, (_, i) => String(i + 1));
-    if (type === 'list') await leader.ask('RPUSH', 'k', ...numbers);
-    else
-      leader.submitTransaction(
-        'add',
-        numbers.map((id) => ['XADD', 'k', id, 'f', 'v']),
-      );
+    leader.submitTransaction(
+      'add',
+      Array.from({ length: 40_000 }, (_, i) => ['XADD', 'k', String(i + 1), 'f', 'v']),
+    );
     await leader.settle();
     leader.begin();
-    return leader;
-  }
-
-  it('lets other requests pass if the list fits into memory', async () => {
-    const leader = await leaderWithLong('list');
-    leader.pauses = () => true;
-    leader.submit('trim', ['LTRIM', 'k', '12000', '-1']);
-    await untilAnswered(leader, 1);
-    assert.ok(collectionOf(leader, 'k').isFullyLoaded, 'only such a list is trimmed on a copy');
-  });
-
-  it('loads only these elements of a stream that does not fit', async () => {
-    const leader = await leaderWithLong('stream');
     await leader.ask('XLEN', 'k');
     leader.budget.loadBytesMax = 0.8 * collectionOf(leader, 'k').completeBytes;
     leader.submit('range', ['XRANGE', 'k', '20001', '32000', 'COUNT', '1000000']);

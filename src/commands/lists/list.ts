@@ -117,7 +117,7 @@ export class List {
 
   /** Loads many elements at one end before they are popped, which would read them one by one and without a bound. */
   load(side: Side, count: number): void {
-    if (count > POINTS_MAX) this.#fromEnd(side, count);
+    if (count > POINTS_MAX) this.#fromEnd(side, count, (elements, wanted) => elements.ranged(wanted));
   }
 
   /** All elements. The list must not change meanwhile. */
@@ -150,7 +150,7 @@ export class List {
    * The list with at least this many elements at one end in memory. Only those may be read, and only until the list
    * changes or the evaluation pauses.
    */
-  #fromEnd(side: Side, count: number): ElementList {
+  #fromEnd(side: Side, count: number, load = loadRange): ElementList {
     const elements = this.#elements;
     if (elements.isSmall) return elements.all();
     if (elements.fullyLoaded !== null) return elements.fullyLoaded;
@@ -159,7 +159,7 @@ export class List {
     // Beyond the end, the store has only the deleted records of earlier pops, and later pushes are in memory.
     if (side === 'LEFT') elements.noteOnly(from, { from: '', to: from });
     else elements.noteOnly(to, { from: to, to: NAMES_END });
-    const held = loadRange(elements, { from, to, count, isReverse: side === 'RIGHT' });
+    const held = load(elements, { from, to, count, isReverse: side === 'RIGHT' });
     const skipped = side === 'LEFT' ? 0 : held.count - held.heldCount;
     return {
       count: held.count,
